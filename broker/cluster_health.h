@@ -84,20 +84,10 @@ void cluster_health_finish(struct cluster_health *h, bool has_controller);
 
 /* ---- a broker's view (shard/shard_health.c) ------------------------------ */
 struct broker_shard;
-/* What a drain of `node` has to move. Starts zeroed, except for `node`. */
-struct drain_preview {
-    node_id node;
-    int leaders, replicas;
-    struct partition_examples obstacles[OBSTACLES];
-    /* private */
-    int n_brokers;
-    struct placement_broker brokers[LIMIT_BROKERS];
-};
 struct fault_tolerance;
 struct health_walk {
     struct cluster_health health;
     struct fault_tolerance *tolerance; /* set by the first step */
-    struct drain_preview *drain;       /* optional */
     /* Selects the topics to check. NULL selects all topics. */
     bool (*visible)(void *arg, const struct image_topic *topic);
     /* Gets each partition that is checked; optional. */
@@ -116,5 +106,9 @@ bool shard_health_is_up(const struct broker_shard *s, node_id node);
 /* Checks the next few partitions, on the shard's thread. Returns the work done,
  * or 0 when `health` has become complete. */
 int shard_health_step(struct broker_shard *s, struct health_walk *w);
+/* broker_impact_step (metadata/placement/broker_impact.h), with this shard's
+ * image and peer status. */
+struct impact_walk;
+int shard_impact_step(const struct broker_shard *s, struct impact_walk *w);
 
 #endif

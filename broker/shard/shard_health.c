@@ -10,6 +10,7 @@
 #include "broker/peers/peer_status.h"
 #include "metadata/controller/dedicated_controllers.h"
 #include "metadata/image/config_effective.h"
+#include "metadata/placement/broker_impact.h"
 
 #define PARTITIONS_PER_STEP 64
 
@@ -39,65 +40,6 @@ static bool is_being_added(const struct image_move *move, node_id node)
         }
     }
     return move != NULL;
-}
-
-static void list_brokers(const struct broker_shard *s, struct drain_preview *d)
-{
-    const struct image_broker *const *brokers = NULL;
-    int n = image_brokers(s->image, &brokers);
-    for (int i = 0; i < n && i < LIMIT_BROKERS; i++) {
-        node_id node = brokers[i]->node;
-        bool leaves =
-            node == d->node || image_drain(s->image, node) >= DRAIN_REPLICAS;
-        d->brokers[d->n_brokers++] = (struct placement_broker){
-            .node = node,
-            .usable = shard_health_is_up(s, node),
-            .cordoned = leaves || image_is_cordoned(s->image, node),
-            .leaves = leaves};
-    }
-}
-
-static void preview_drain(const struct broker_shard *s, struct drain_preview *d,
-                          const struct image_topic *t, int32_t index,
-                          const struct image_move *move,
-                          const struct partition_facts *f)
-{
-    struct image_partition held = t->partitions[index], target = held;
-    if (move != NULL) {
-        held.n_replicas = move->n_origin;
-        target.n_replicas = move->n_target;
-        memcpy(held.replicas, move->origin, sizeof held.replicas);
-        memcpy(target.replicas, move->target, sizeof target.replicas);
-    }
-    if (!placement_holds(&held, d->node) &&
-        !placement_holds(&target, d->node)) {
-        return;
-    }
-    if (d->replicas++ == 0) {
-        list_brokers(s, d);
-    }
-    placement_count(d->brokers, d->n_brokers, &target);
-    placement_topic(d->brokers, d->n_brokers, &target, 1);
-    enum obstacle found = obstacle_to_move(d->brokers, d->n_brokers, &held,
-                                           &target, d->node, 0, 0);
-    partition_examples_add(&d->obstacles[found], t->name, index);
-
-    int others = 0, successors = 0;
-    for (int i = 0; i < f->n_isr; i++) {
-        node_id node = f->isr[i];
-        others += node != d->node;
-        successors +=
-            node != d->node && can_succeed_leader(shard_health_is_up(s, node),
-                                                  image_drain(s->image, node));
-    }
-    d->leaders += f->leader == d->node;
-    if (f->leader == d->node && successors == 0) {
-        partition_examples_add(&d->obstacles[OBSTACLE_NO_SUCCESSOR], t->name,
-                               index);
-    }
-    if (stop_loses_majority(f->n_replicas, others)) {
-        partition_examples_add(&d->obstacles[OBSTACLE_NEEDED], t->name, index);
-    }
 }
 
 static void add_partition(struct broker_shard *s, struct health_walk *w,
@@ -139,9 +81,6 @@ static void add_partition(struct broker_shard *s, struct health_walk *w,
                                   id.partition, &f);
     if (w->visit != NULL) {
         w->visit(w->arg, t, id.partition, &f);
-    }
-    if (w->drain != NULL) {
-        preview_drain(s, w->drain, t, id.partition, move, &f);
     }
 }
 
@@ -218,4 +157,33 @@ int shard_health_step(struct broker_shard *s, struct health_walk *w)
     snprintf(w->topic, sizeof w->topic, "%s%s", t->name,
              w->partition < n ? "" : " ");
     return work;
+}
+
+/* ---- the impact of one broker -------------------------------------------- */
+static bool view_is_up(const void *shard, node_id node)
+{
+    return shard_health_is_up(shard, node);
+}
+
+static node_id view_leader(const void *shard, const struct image_topic *topic,
+                           int32_t index)
+{
+    node_id leader = -1;
+    int32_t epoch = -1;
+    shard_leader_of(shard, topic, index, &leader, &epoch);
+    return shard_health_is_up(shard, leader) ? leader : -1;
+}
+
+static bool view_is_in_sync(const void *shard, const struct partition_id *id,
+                            node_id leader, node_id replica)
+{
+    return shard_health_is_up(shard, replica) &&
+           shard_replica_is_in_sync(shard, id, leader, replica);
+}
+
+int shard_impact_step(const struct broker_shard *s, struct impact_walk *w)
+{
+    const struct cluster_view view = {view_is_up, view_leader, view_is_in_sync,
+                                      s};
+    return broker_impact_step(s->image, &view, w);
 }

@@ -54,22 +54,25 @@ test("a recreated topic is not the previewed one", async () => {
 });
 
 const describe_cluster = () => ({ brokers: [{ broker_id: 1 }, { broker_id: 2 }] });
+/** Broker 1 has ListGroupLags, and broker 2 runs an earlier release. */
+const api_versions = (query: URLSearchParams) => ({
+  private_apis: query.get("broker") === "1" ? [{ api_key: 10005 }] : [],
+});
 const NO_LAGS = { complete: true, checked_groups: 0, matching_groups: 0, groups: [], topics: [] };
 
 test("a group that cannot be described may read the topic", async () => {
-  serve({ describe_cluster, list_groups: () => ({ groups: [], lags: NO_LAGS }) });
+  const brokers = { describe_cluster, api_versions, list_group_lags: () => NO_LAGS };
+  serve({ ...brokers, list_groups: () => ({ groups: [], lags: NO_LAGS }) });
   assert.equal(await describeReaders("t"), "none");
   const groups = [{ group_id: "g", group_type: "classic" }];
-  serve({ describe_cluster, list_groups: () => ({ groups, lags: NO_LAGS }) });
+  serve({ ...brokers, list_groups: () => ({ groups, lags: NO_LAGS }) });
   assert.match(await describeReaders("t"), /^unknown/);
 });
 
 test("the lag is incomplete if a broker fails, is late or runs an earlier release", async () => {
   const lags = { ...NO_LAGS, topics: [{ name: "t", lag: "7", partial: false }] };
   for (const second of [undefined, { lags: { ...NO_LAGS, complete: false } }, { lags: null }]) {
-    const list_groups = (query: URLSearchParams) =>
-      query.get("broker") === "1" ? { lags } : second;
-    serve({ describe_cluster, list_groups });
+    serve({ describe_cluster, api_versions, list_group_lags: () => lags, list_groups: () => second });
     const { complete, topics } = await loadLags({ include_topics: true });
     assert.equal(complete, false);
     assert.deepEqual(topics.get("t"), { lag: 7, partial: true });

@@ -287,8 +287,9 @@ def apis() -> str:
         "The request versions that Flotilla serves, beside the stable versions of a Kafka 4.4.0\n"
         "broker. Differences are bold. APIs that only Kafka's controllers serve are omitted.\n"
         "[Coming from Kafka](../compatibility.md) describes differences in behavior.\n\n"
-        "Keys from 10000 up are Flotilla's own, and ApiVersions does not advertise them. As in\n"
-        "Kafka, Produce is advertised from version 0, because old clients check for it."
+        "Keys from 10000 up are Flotilla's own, and ApiVersions lists them only to Flotilla's\n"
+        "clients. As in Kafka, Produce is advertised from version 0, because old clients check\n"
+        "for it."
     )
     return "\n".join([
         header("Kafka APIs", "net/schema and kafka-apis.txt", introduction),

@@ -311,8 +311,8 @@ static int choose_version(const struct source_connection *c,
         return 0;
     }
     if (api->offer_min < 0) {
-        /* Brokers do not advertise Flotilla's own APIs, so there is nothing to
-         * negotiate. */
+        /* Version 0 of ApiVersions does not list Flotilla's own APIs, so the
+         * caller chooses the version. */
         return (uint8_t)call->min_version;
     }
     int version = call->pinned ? call->min_version : api->offer_max;

@@ -84,6 +84,7 @@ static const char *operations_of(int16_t api, int16_t code)
         case API_ALTER_PARTITION_REASSIGNMENTS:
         case API_ALTER_REPLICA_LOG_DIRS:
         case API_ELECT_LEADERS:
+        case API_SALVAGE_REPLICAS:
         case API_UPDATE_FEATURES:
         case API_UNREGISTER_BROKER:
         case API_UNREGISTER_CONTROLLER:
@@ -96,12 +97,17 @@ static const char *operations_of(int16_t api, int16_t code)
         case API_RESTORE_RECORDS:
             return "`alter`";
         case API_DESCRIBE_CONFIGS:
+        case API_DESCRIBE_BROKER_IMPACT:
         case API_DESCRIBE_CLIENT_QUOTAS:
         case API_LIST_CONFIG_RESOURCES:
             return "`describe-configs`";
         case API_ALTER_CONFIGS:
         case API_INCREMENTAL_ALTER_CONFIGS:
         case API_ALTER_CLIENT_QUOTAS:
+        case API_ADOPT_TIER:
+        case API_BALANCE_CLUSTER:
+        case API_DRAIN_BROKER:
+        case API_REPLACE_DISK:
             return "`alter-configs`";
         case API_DESCRIBE_AUDIT:
         case API_DESCRIBE_LINKS:

@@ -69,6 +69,10 @@ static bool is_idempotent(const struct source_call *call)
             return only_sets(call->request);
         case API_DELETE_TOPICS:
             return deletes_by_id(call);
+        case API_ADOPT_TIER:
+        case API_BALANCE_CLUSTER:
+        case API_DRAIN_BROKER:
+        case API_REPLACE_DISK:
         case API_ALTER_CLIENT_QUOTAS:
         case API_ALTER_SHARE_GROUP_OFFSETS:
         case API_CREATE_ACLS:

@@ -143,6 +143,9 @@ void move_keep_former_targets(struct image_move *next,
 /* What the cluster moves by itself. Can the partition's group take steps? Most
  * of its replicas must be there. */
 bool decide_can_move(const struct decide *d, const struct image_partition *p);
+/* Counts the replicas that are not lost, and whose brokers are usable. */
+int decide_usable_replicas(const struct decide *d,
+                           const struct image_partition *p);
 /* What the partitions of a topic have, or are about to have; the caller frees
  * it. */
 struct image_partition *decide_wanted(const struct decide *d,

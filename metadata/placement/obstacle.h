@@ -1,5 +1,5 @@
-/* What stands in the way of draining a broker, for one partition. The commands
- * and the broker's preview for the console share these rules. Pure. */
+/* What stands in the way of draining a broker, for one partition. Pure.
+ * broker_impact.h applies these rules to all partitions of a broker. */
 #ifndef METADATA_PLACEMENT_OBSTACLE_H
 #define METADATA_PLACEMENT_OBSTACLE_H
 

@@ -239,6 +239,18 @@ static void give(struct placement_broker *broker, struct image_partition *p)
     broker->topic_leaders += leads;
 }
 
+void placement_topic_add(struct placement_broker *brokers, int n_brokers,
+                         const struct image_partition *partition)
+{
+    for (int k = 0; k < partition->n_replicas; k++) {
+        int at = broker_at(brokers, n_brokers, partition->replicas[k].node);
+        if (at >= 0) {
+            brokers[at].topic_replicas++;
+            brokers[at].topic_leaders += k == 0;
+        }
+    }
+}
+
 void placement_topic(struct placement_broker *brokers, int n_brokers,
                      const struct image_partition *held, int32_t n_held)
 {
@@ -247,14 +259,22 @@ void placement_topic(struct placement_broker *brokers, int n_brokers,
         brokers[i].topic_replicas = 0;
     }
     for (int32_t i = 0; i < n_held; i++) {
-        for (int k = 0; k < held[i].n_replicas; k++) {
-            int at = broker_at(brokers, n_brokers, held[i].replicas[k].node);
-            if (at >= 0) {
-                brokers[at].topic_replicas++;
-                brokers[at].topic_leaders += k == 0;
-            }
+        placement_topic_add(brokers, n_brokers, &held[i]);
+    }
+}
+
+bool placement_is_counted(const struct placement_broker *brokers, int n_brokers,
+                          const struct image_partition *partition)
+{
+    for (int k = 0; k < partition->n_replicas; k++) {
+        int at = broker_at(brokers, n_brokers, partition->replicas[k].node);
+        const struct placement_broker *b = at < 0 ? NULL : &brokers[at];
+        if (b != NULL && (b->replicas == 0 || b->topic_replicas == 0 ||
+             (k == 0 && (b->leaders == 0 || b->topic_leaders == 0)))) {
+            return false;
         }
     }
+    return true;
 }
 
 /* ---- leaders per shard --------------------------------------------------- */

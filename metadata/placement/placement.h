@@ -62,6 +62,12 @@ MUST_USE enum err placement_make(struct placement_broker *brokers,
  * hold. */
 void placement_topic(struct placement_broker *brokers, int n_brokers,
                      const struct image_partition *held, int32_t n_held);
+/* Adds one more partition of that topic. */
+void placement_topic_add(struct placement_broker *brokers, int n_brokers,
+                         const struct image_partition *partition);
+/* Whether the counts can include the partition, as moving it requires. */
+bool placement_is_counted(const struct placement_broker *brokers, int n_brokers,
+                          const struct image_partition *partition);
 /* Puts usable brokers in the place of those that leave, and of the replicas
  * that are `lost` (a bit for each); how many. A replica that nobody can take
  * stays. The replica ids are left as they are. */

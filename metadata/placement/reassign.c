@@ -229,7 +229,8 @@ void decide_move(struct decide *d, const struct image_topic *topic,
 }
 
 /* ---- automatic moves ----------------------------------------------------- */
-bool decide_can_move(const struct decide *d, const struct image_partition *p)
+int decide_usable_replicas(const struct decide *d,
+                           const struct image_partition *p)
 {
     int n = 0;
     for (int k = 0; k < p->n_replicas; k++) {
@@ -238,7 +239,12 @@ bool decide_can_move(const struct decide *d, const struct image_partition *p)
         n += b != NULL && !image_is_lost(d->image, &p->replicas[k]) &&
              (d->usable == NULL ? b->live : d->usable(d->usable_arg, b));
     }
-    return n > p->n_replicas / 2;
+    return n;
+}
+
+bool decide_can_move(const struct decide *d, const struct image_partition *p)
+{
+    return decide_usable_replicas(d, p) > p->n_replicas / 2;
 }
 
 struct image_partition *decide_wanted(const struct decide *d,

@@ -10,6 +10,7 @@
 #include "metadata/controller/decide.h"
 #include "metadata/limits.h"
 #include "metadata/placement/drain.h"
+#include "metadata/placement/obstacle.h"
 #include "metadata/image/record.h"
 #include "metadata/image/topic_history.h"
 
@@ -93,6 +94,17 @@ bool image_is_restoring(const struct image *image,
     return lost;
 }
 
+const char *const disk_loss_texts[DISK_LOSSES] = {
+    NULL, "its only replica was on this broker",
+    "a majority of its replicas are down"};
+
+enum disk_loss disk_loss_of(int replicas, int others)
+{
+    return !stop_loses_majority(replicas, others) ? DISK_LOSS_NONE
+           : replicas == 1                        ? DISK_LOSS_ONLY_REPLICA
+                                                  : DISK_LOSS_MAJORITY;
+}
+
 /* ---- admitting a new disk ------------------------------------------------ */
 static void reject_retriably(struct decide *d, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
@@ -115,7 +127,9 @@ static int count_dependent_partitions(const struct decide *d, node_id node)
     for (int t = 0; t < n; t++) {
         for (int32_t i = 0; i < topics[t]->n_partitions; i++) {
             const struct image_partition *p = &topics[t]->partitions[i];
-            count += has_replica(p, node) && !decide_can_move(d, p);
+            count += has_replica(p, node) &&
+                     disk_loss_of(p->n_replicas, decide_usable_replicas(
+                                                     d, p)) != DISK_LOSS_NONE;
         }
     }
     return count;

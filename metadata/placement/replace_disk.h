@@ -26,6 +26,18 @@ bool image_has_replica_on(const struct image *image, node_id node);
 bool image_is_restoring(const struct image *image,
                         const struct image_move *move);
 
+/* What a partition would lose with the disk of one of its brokers. */
+enum disk_loss {
+    DISK_LOSS_NONE,
+    DISK_LOSS_ONLY_REPLICA, /* all its records */
+    DISK_LOSS_MAJORITY,     /* its leader, and possibly its newest records */
+    DISK_LOSSES
+};
+extern const char *const disk_loss_texts[DISK_LOSSES]; /* NULL for NONE */
+/* `others` counts the replicas on other brokers that the caller knows to be
+ * available: on a broker that is up, not lost, and in sync if it can tell. */
+enum disk_loss disk_loss_of(int replicas, int others);
+
 struct decide;
 /* Decides whether a current or former broker may join with an empty
  * directory. */

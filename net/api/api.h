@@ -40,6 +40,7 @@ void api_offset_commit(struct request *rq);
 void api_offset_fetch(struct request *rq);
 void api_describe_groups(struct request *rq);
 void api_list_groups(struct request *rq);
+void api_list_group_lags(struct request *rq);
 void api_delete_groups(struct request *rq);
 void api_consumer_group_heartbeat(struct request *rq);
 void api_consumer_group_describe(struct request *rq);
@@ -55,7 +56,8 @@ void api_explain_group(struct request *rq);
 void api_alter_link(struct request *rq);
 void api_describe_links(struct request *rq);
 void api_describe_mirrors(struct request *rq);
-void api_describe_tier(struct request *rq); /* an authorized DescribeLogDirs */
+void api_describe_tier(struct request *rq);
+void api_adopt_tier(struct request *rq);
 void api_verify_tier(struct request *rq);
 void api_free_tier(struct request *rq);
 
@@ -77,16 +79,13 @@ void api_describe_acls(struct request *rq);
 void api_create_acls(struct request *rq);
 void api_delete_acls(struct request *rq);
 void api_describe_quorum(struct request *rq);
-/* Of partitions (metadata/placement/force_recover.h, RECOVER_ASKS). `in` lives
- * as long as the request. */
-struct describe_quorum_request;
-void api_describe_replicas(struct request *rq,
-                           const struct describe_quorum_request *in);
-/* ElectLeaders with ELECT_SALVAGE, authorized already. */
-struct elect_leaders_request;
-void api_salvage_replicas(struct request *rq,
-                          const struct elect_leaders_request *in);
-void api_describe_self(struct request *rq, struct wire_str topic_name);
+void api_describe_replicas(struct request *rq);
+void api_salvage_replicas(struct request *rq);
+void api_describe_broker(struct request *rq);
+void api_describe_broker_impact(struct request *rq);
+void api_drain_broker(struct request *rq);
+void api_replace_disk(struct request *rq);
+void api_balance_cluster(struct request *rq);
 void api_elect_leaders(struct request *rq);
 void api_alter_partition_reassignments(struct request *rq);
 void api_list_partition_reassignments(struct request *rq);

@@ -7,7 +7,9 @@
 #include "metadata/image/features.h"
 #include "schema/api_versions.h"
 #include "schema/metadata.h"
+#include "tools/client/broker_apis.h"
 #include "tools/client/connect.h"
+#include "tools/client/legacy/legacy.h"
 #include "tools/client/loop.h"
 #include "tools/client/profile/profile.h"
 #include "tools/client/quorum_check.h"
@@ -107,6 +109,19 @@ bool client_request(const struct client_request *call, const void *request,
                     struct arena *arena, void *response)
 {
     static char address[LIMIT_ADDRESS];
+    static struct arena until_next_fallback;
+    legacy_fallback *fallback = legacy_fallback_for(call->api);
+    enum api_support support =
+        fallback == NULL ? API_IS_SERVED : broker_api_support(call);
+    if (support == API_IS_UNKNOWN) {
+        latest.n_lost = 0; /* the request itself was not sent */
+        return false;
+    }
+    if (support == API_IS_MISSING) {
+        arena_free(&until_next_fallback);
+        return fallback(*call, request,
+                        arena != NULL ? arena : &until_next_fallback, response);
+    }
     set_route(&latest, call, address);
     return run(call, request, arena, response);
 }
@@ -384,6 +399,16 @@ int admin_rejected(const struct cli *cli, const char *failed, int16_t code,
     struct wire_str why = admin_reason(code, message);
     return cli_fail(cli, EXIT_FAILED, "%s: %.*s (%s, %d).", failed, (int)why.n,
                     why.p, kafka_error_name(code), (int)code);
+}
+
+int operation_status(const struct cli *cli, const char *failed, int16_t code,
+                     struct wire_str message)
+{
+    if (code == KAFKA_NONE) {
+        return EXIT_DONE;
+    }
+    int status = admin_rejected(cli, failed, code, message);
+    return status == EXIT_FAILED ? EXIT_REFUSED : status;
 }
 
 int change_timed_out(const struct cli *cli, const char *subject)

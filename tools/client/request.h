@@ -21,7 +21,8 @@ struct client_request {
     bool session;  /* keeps a connection of its own to the broker */
 };
 /* The response's memory is added to `arena`. If `arena` is NULL, the response
- * is valid only until the next request. False: there is no response. */
+ * is valid only until the next request. False: there is no response.
+ * A broker that lacks a named API gets its old form (legacy/legacy.h). */
 bool client_request(const struct client_request *call, const void *request,
                     struct arena *arena, void *response);
 /* The two halves of client_request, so that several requests can be in flight.
@@ -96,6 +97,11 @@ struct wire_str admin_denial(int16_t api, int16_t code,
 /* Prints the broker's error, and returns EXIT_FAILED. */
 int admin_rejected(const struct cli *cli, const char *failed, int16_t code,
                    struct wire_str message);
+/* The exit status for the response to an operation on the cluster, such as a
+ * drain. Prints a rejection as admin_rejected does, but returns EXIT_REFUSED.
+ */
+int operation_status(const struct cli *cli, const char *failed, int16_t code,
+                     struct wire_str message);
 /* Reports that a change timed out after it was sent. `subject` names the object
  * of the change ("topic orders"), or is NULL. Returns EXIT_TIMED_OUT. */
 int change_timed_out(const struct cli *cli, const char *subject);

@@ -2,10 +2,8 @@
 
 #include "tools/client/address.h"
 
-#define VERSION 4
-
 static void add_broker(struct tier_overview *o, int32_t node,
-                       const struct describe_log_dirs_response_tier *tier)
+                       const struct describe_tier_response *tier)
 {
     for (int i = 0; o->n_brokers == 0 && i < tier->n_cluster_warnings; i++) {
         json_array_append_new(
@@ -26,27 +24,25 @@ void tier_overview_query(const struct cli *cli,
                          int timeout_ms, struct tier_overview *out)
 {
     char address[ADDRESS_TEXT_SIZE];
-    const struct describe_log_dirs_request request = {.describe_tier = true};
+    const struct describe_tier_request request = {0};
     const struct client_request call = {.cli = cli,
                                         .address = address,
                                         .timeout_ms = timeout_ms,
-                                        .api = API_DESCRIBE_LOG_DIRS,
-                                        .version = VERSION};
+                                        .api = API_DESCRIBE_TIER};
     *out = (struct tier_overview){.warnings = json_array()};
     out->brokers = arena_array(&out->arena, (size_t)cluster->broker_cnt,
                                sizeof *out->brokers);
     for (int i = 0; i < cluster->broker_cnt; i++) {
         const struct rd_kafka_metadata_broker *b = &cluster->brokers[i];
-        struct describe_log_dirs_response response;
+        struct describe_tier_response *response =
+            arena_zalloc(&out->arena, sizeof *response);
         address_write(b->host, b->port, address);
-        if (!client_request(&call, &request, &out->arena, &response)) {
+        if (!client_request(&call, &request, &out->arena, response)) {
             out->error = client_error();
-        } else if (response.error_code != KAFKA_NONE) {
-            out->error = response.error_code;
-        } else if (response.tier == NULL) {
-            out->error = KAFKA_UNSUPPORTED_VERSION;
+        } else if (response->error_code != KAFKA_NONE) {
+            out->error = response->error_code;
         } else {
-            add_broker(out, b->id, response.tier);
+            add_broker(out, b->id, response);
         }
     }
 }

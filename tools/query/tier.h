@@ -2,14 +2,14 @@
 #ifndef TOOLS_QUERY_TIER_H
 #define TOOLS_QUERY_TIER_H
 
-#include "schema/describe_log_dirs.h"
+#include "schema/describe_tier.h"
 #include "tools/client/request.h"
 
 struct tier_overview {
     /* The brokers that responded, except Kafka and earlier releases. */
     struct tier_broker {
         int32_t node;
-        const struct describe_log_dirs_response_tier *tier;
+        const struct describe_tier_response *tier;
     } * brokers;
     int n_brokers;
     int16_t error;    /* of the last broker that is not in `brokers` */

@@ -2,6 +2,7 @@
 
 import { admin, adminUnchecked, amount, check } from "../api/admin";
 import { isDenied, optional } from "../api/http";
+import { loadNotReadyReason, loadTierWarnings } from "../api/legacy";
 import { useQuery } from "../lib/query";
 import { BROKER, configValues } from "./configs";
 
@@ -29,9 +30,6 @@ export interface Broker {
   /** Each continues a sentence about this broker. */
   tierWarnings?: string[];
 }
-
-/** DescribeQuorum for this topic name reports the readiness of the broker itself. */
-const SELF = { topic_name: "/", partitions: [{ partition_index: 0 }] };
 
 export const loadCluster = () => admin("describe_cluster", { include_fenced_brokers: true });
 export const useCluster = () => useQuery(["cluster"], loadCluster, 3000);
@@ -65,26 +63,21 @@ async function loadDisks(broker: number, cordoned: (path: string) => boolean): P
   });
 }
 
-async function loadTierWarnings(broker: number) {
-  const request = { topics: [], describe_tier: true };
-  return (await adminUnchecked("describe_log_dirs", request, broker)).tier?.broker_warnings;
-}
-
 async function withDetails(broker: Broker): Promise<Broker> {
   const { id, state } = broker;
   const keys = ["broker.drain", "cordoned.log.dirs"];
   const settings = optional(
     configValues(BROKER, String(id), keys, state === "up" ? id : undefined),
   );
-  const readiness = state === "up" ? admin("describe_quorum", { topics: [SELF] }, id) : undefined;
+  const readiness = state === "up" ? loadNotReadyReason(id) : undefined;
   try {
-    const [values, self] = await Promise.all([settings, readiness]);
+    const [values, reason] = await Promise.all([settings, readiness]);
     const [drainValue, dirs] = values ?? [];
     const drain = drainValue && drainValue !== "none" ? drainValue : undefined;
     const cordoned = (path: string) =>
       !values || (!!drain && drain !== "leaders") || dirs === "*" || !!dirs?.includes(path);
-    const notReady = self?.topics[0]?.partitions[0]?.error_message || undefined;
-    if (!self) return { ...broker, drain };
+    const notReady = reason || undefined;
+    if (reason === undefined) return { ...broker, drain };
     const [disks, tierWarnings] = await Promise.all([
       loadDisks(id, cordoned),
       loadTierWarnings(id),

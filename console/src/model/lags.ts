@@ -1,7 +1,8 @@
 // The lag of many groups at once. Each broker ranks its own, so this takes one request per broker.
 
-import { admin, amount, type RequestOf } from "../api/admin";
+import { amount, type RequestOf } from "../api/admin";
 import { optional } from "../api/http";
+import { loadGroupLags } from "../api/legacy";
 import { mapConcurrently, sum } from "../lib/collections";
 import { examples } from "../lib/format";
 import { useQuery } from "../lib/query";
@@ -40,16 +41,14 @@ export interface Lags {
   complete: boolean;
 }
 
-type LagQuery = NonNullable<RequestOf<"list_groups">["lag_query"]>;
+type LagQuery = RequestOf<"list_group_lags">;
 
-export async function loadLags(lag_query: LagQuery): Promise<Lags> {
+export async function loadLags(query: LagQuery): Promise<Lags> {
   const up = (await loadCluster()).brokers.filter((broker) => !broker.is_fenced);
-  // An earlier release ignores `lag_query`, and the filter keeps it from listing all its groups.
-  const request = { lag_query, states_filter: ["none"] };
   const responses = await mapConcurrently(up, ({ broker_id }) =>
-    optional(admin("list_groups", request, broker_id)),
+    optional(loadGroupLags(broker_id, query)),
   );
-  const parts = responses.flatMap((response) => response?.lags ?? []);
+  const parts = responses.flatMap((response) => response ?? []);
   const complete = parts.length === up.length && parts.every((part) => part.complete);
 
   const groups = new Map<string, GroupLag>(); // a group whose coordinator moves may come twice

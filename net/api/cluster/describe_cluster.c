@@ -4,6 +4,7 @@
 #include "broker/peers/peer_status.h"
 #include "metadata/controller/dedicated_controllers.h"
 #include "net/api/api.h"
+#include "net/api/legacy/legacy.h"
 #include "net/api/walk.h"
 #include "schema/describe_cluster.h"
 
@@ -24,7 +25,7 @@ static void add_fitness(struct request *rq, node_id node,
 struct health_call {
     struct api_walk walk;
     struct health_walk check;
-    bool only_leaders; /* the drain to preview moves no replicas */
+    struct describe_cluster_request in;
     struct describe_cluster_response out;
 };
 
@@ -38,28 +39,6 @@ static int health_step(struct api_walk *walk)
 {
     return shard_health_step(walk->rq->shard,
                              &((struct health_call *)walk)->check);
-}
-
-static void add_drain(struct health_call *call, const struct drain_preview *d)
-{
-    struct arena *a = &call->walk.rq->arena;
-    struct describe_cluster_response *out = &call->out;
-    out->drain_leaders = d->leaders;
-    out->drain_replicas = d->replicas;
-    out->drain_left = call->only_leaders
-                          ? d->leaders - d->obstacles[OBSTACLE_NO_SUCCESSOR].n
-                          : d->replicas;
-    out->drain_obstacles = arena_array(a, OBSTACLES, sizeof(struct wire_str));
-    for (int i = OBSTACLE_NONE + 1; i < OBSTACLES; i++) {
-        const struct partition_examples *e = &d->obstacles[i];
-        if (e->n > 0 && call->only_leaders == (i >= OBSTACLE_NO_SUCCESSOR)) {
-            out->drain_obstacles[out->n_drain_obstacles++] =
-                wire_str_of(arena_printf(a, "For %s%d partition%s, %s%s",
-                                         e->n == 1 ? "" : "each of ", e->n,
-                                         e->n == 1 ? "" : "s",
-                                         obstacle_texts[i], e->names));
-        }
-    }
 }
 
 static void add_tolerance(struct health_call *call)
@@ -97,10 +76,11 @@ static void health_done(struct api_walk *walk)
                 wire_str_of(p->reason)};
     }
     add_tolerance(call);
-    if (call->check.drain != NULL) {
-        add_drain(call, call->check.drain);
+    if (call->in.drain.n > 0) {
+        legacy_preview_drain(walk->rq, &call->in, out);
+    } else {
+        request_respond(walk->rq, &describe_cluster_response_message, out);
     }
-    request_respond(walk->rq, &describe_cluster_response_message, out);
 }
 
 static void respond_with_health(struct request *rq,
@@ -108,19 +88,10 @@ static void respond_with_health(struct request *rq,
                                 const struct describe_cluster_response *out)
 {
     struct health_call *call = api_alloc(rq, 1, sizeof *call);
+    call->in = *in;
     call->out = *out;
     call->check = (struct health_walk){
         .health.arena = &rq->arena, .visible = is_visible, .arg = rq};
-    if (in->drain.n > 0) {
-        /* The preview reveals which brokers are drained or cordoned. */
-        call->out.error_code =
-            (int16_t)access_cluster(rq, ACCESS_DESCRIBE_CONFIGS);
-    }
-    if (in->drain.n > 0 && call->out.error_code == KAFKA_NONE) {
-        call->only_leaders = wire_str_is(in->drain, drain_name(DRAIN_LEADERS));
-        call->check.drain = arena_zalloc(&rq->arena, sizeof *call->check.drain);
-        call->check.drain->node = in->drain_broker_id;
-    }
     api_walk_begin(&call->walk, rq, health_step, health_done);
 }
 

@@ -5,6 +5,7 @@
 #include "metadata/placement/drain.h"
 #include "net/route/group_api.h"
 #include "partition/tier/tier.h"
+#include "net/api/legacy/legacy.h"
 #include "schema/describe_log_dirs.h"
 
 struct dirs_call;
@@ -228,7 +229,7 @@ void api_describe_log_dirs(struct request *rq)
         return;
     }
     if (call->in.describe_tier) {
-        api_describe_tier(rq);
+        legacy_describe_tier(rq);
         return;
     }
     want_topics(call);

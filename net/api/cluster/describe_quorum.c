@@ -5,8 +5,8 @@
 
 #include "base/limits.h"
 #include "config/listeners.h"
-#include "metadata/placement/force_recover.h"
 #include "net/api/api.h"
+#include "net/api/legacy/legacy.h"
 #include "schema/describe_quorum.h"
 
 #define QUORUM_TOPIC "__cluster_metadata"
@@ -130,18 +130,10 @@ void api_describe_quorum(struct request *rq)
     if (!request_decode(rq, &describe_quorum_request_message, &call->in)) {
         return;
     }
+    if (legacy_describe_quorum(rq, &call->in)) {
+        return;
+    }
     enum kafka_error e = access_cluster(rq, ACCESS_DESCRIBE);
-    if (e == KAFKA_NONE && call->in.n_topics == 1 &&
-        wire_str_is(call->in.topics[0].topic_name, DESCRIBE_SELF_TOPIC)) {
-        api_describe_self(rq, call->in.topics[0].topic_name);
-        return;
-    }
-    if (e == KAFKA_NONE && call->in.n_topics > 0 &&
-        call->in.topics[0].topic_name.n > 0 &&
-        call->in.topics[0].topic_name.p[0] == RECOVER_ASKS) {
-        api_describe_replicas(rq, &call->in);
-        return;
-    }
     if (e != KAFKA_NONE || !asks_for_quorum(&call->in)) {
         struct describe_quorum_response out;
         describe_quorum_response_init(&out);

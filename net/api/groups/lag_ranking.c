@@ -233,11 +233,11 @@ static struct wire_str name_copy(struct arena *arena, const struct topic *t)
     return wire_str_of(arena_strdup(arena, t->name));
 }
 
-static struct list_groups_response_group_lag row_of(
+static struct list_group_lags_response_group_lag row_of(
     const struct ranked_group *g, struct arena *arena)
 {
     struct wire_str topics[NAMED_TOPICS], states[LAG_STATES];
-    struct list_groups_response_group_lag row = {
+    struct list_group_lags_response_group_lag row = {
         .group_id = {arena_copy(arena, g->id, (size_t)g->id_size + 1),
                      g->id_size},
         .members = (int32_t)g->n_members,
@@ -263,7 +263,7 @@ static struct list_groups_response_group_lag row_of(
 
 void lag_ranking_result(struct lag_ranking *r, bool include_topics,
                         struct arena *arena,
-                        struct list_groups_response_lags *out)
+                        struct list_group_lags_response *out)
 {
     end_group(r);
     out->checked_groups = r->n_checked;
@@ -277,8 +277,8 @@ void lag_ranking_result(struct lag_ranking *r, bool include_topics,
     for (out->n_topics = 0; t != NULL; t = t->hh.next) {
         if (t->is_read) {
             out->topics[out->n_topics++] =
-                (struct list_groups_response_topic_lag){name_copy(arena, t),
-                                                        t->highest, t->partial};
+                (struct list_group_lags_response_topic_lag){
+                    name_copy(arena, t), t->highest, t->partial};
         }
     }
 }

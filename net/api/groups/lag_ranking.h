@@ -5,7 +5,7 @@
 #define NET_API_GROUPS_LAG_RANKING_H
 
 #include "broker/lag.h"
-#include "schema/list_groups.h"
+#include "schema/list_group_lags.h"
 
 /* The most groups that a ranking keeps, and their total size. */
 #define LIMIT_RANKED_GROUPS 10000
@@ -34,6 +34,6 @@ size_t lag_ranking_size(const struct lag_ranking *r);
 /* Ends the last group. Fills in all but `complete`, with copies in `arena`. */
 void lag_ranking_result(struct lag_ranking *r, bool include_topics,
                         struct arena *arena,
-                        struct list_groups_response_lags *out);
+                        struct list_group_lags_response *out);
 
 #endif

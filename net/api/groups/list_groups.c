@@ -1,7 +1,7 @@
 /* ListGroups: the groups coordinated by this broker, over all its shards. */
 #include <strings.h>
 
-#include "net/api/groups/list_lags.h"
+#include "net/api/legacy/legacy.h"
 #include "net/route/listing.h"
 #include "schema/list_groups.h"
 
@@ -75,7 +75,7 @@ void api_list_groups(struct request *rq)
         return;
     }
     if (call->in.lag_query != NULL) {
-        list_lags_begin(rq, call->in.lag_query);
+        legacy_list_lags(rq, call->in.lag_query);
         return;
     }
     call->sees_all = access_cluster(rq, ACCESS_DESCRIBE) == KAFKA_NONE;

@@ -54,11 +54,12 @@ struct slice {
 
 struct lags_call {
     struct api_walk walk;
-    const struct list_groups_request_lag_query *query;
+    const struct list_group_lags_request *query;
     struct lag_ranking *ranking;
     uint64_t deadline_ms;
     int (*stage)(struct lags_call *call);
-    struct list_groups_response out;
+    struct list_group_lags_response out;
+    list_lags_done *done;
 
     /* Where the next slice begins. */
     unsigned shard;
@@ -428,10 +429,9 @@ static int build_response(struct lags_call *call)
         return API_WALK_PAUSED;
     }
     if (!request_is_outgrown(rq)) {
-        call->out.lags = api_alloc(rq, 1, sizeof *call->out.lags);
-        call->out.lags->complete = has_seen_all(call) && !call->cursor.skipped;
+        call->out.complete = has_seen_all(call) && !call->cursor.skipped;
         lag_ranking_result(call->ranking, call->query->include_topics,
-                           &rq->arena, call->out.lags);
+                           &rq->arena, &call->out);
     }
     return 0;
 }
@@ -482,19 +482,34 @@ static void finish(struct api_walk *walk)
     group_stats_cursor_free(&call->cursor);
     buffer_free(&call->silent_leaders);
     if (!api_ends_outgrown(walk->rq)) {
-        request_respond(walk->rq, &list_groups_response_message, &call->out);
+        call->done(walk->rq, &call->out);
     }
 }
 
 void list_lags_begin(struct request *rq,
-                     const struct list_groups_request_lag_query *query)
+                     const struct list_group_lags_request *in,
+                     list_lags_done *done)
 {
     struct lags_call *call = api_alloc(rq, 1, sizeof *call);
-    call->query = query;
-    call->ranking = lag_ranking_new(query->max_groups, query->topic.n >= 0);
+    call->query = in;
+    call->done = done;
+    call->ranking = lag_ranking_new(in->max_groups, in->topic.n >= 0);
     call->deadline_ms = env_now_ms(rq->env) + TOTAL_MS;
     call->stage = begin_slice;
-    list_groups_response_init(&call->out);
     rq->handler_data = call;
     api_walk_begin(&call->walk, rq, step, finish);
+}
+
+static void send_response(struct request *rq,
+                          const struct list_group_lags_response *out)
+{
+    request_respond(rq, &list_group_lags_response_message, out);
+}
+
+void api_list_group_lags(struct request *rq)
+{
+    struct list_group_lags_request *in = api_alloc(rq, 1, sizeof *in);
+    if (request_decode(rq, &list_group_lags_request_message, in)) {
+        list_lags_begin(rq, in, send_response);
+    }
 }

@@ -1,13 +1,16 @@
-/* ListGroups with Flotilla's lag_query: the lag of all groups that this broker
- * coordinates, in one request. */
+/* ListGroupLags, for its handler and for the old form in net/api/legacy. */
 #ifndef NET_API_GROUPS_LIST_LAGS_H
 #define NET_API_GROUPS_LIST_LAGS_H
 
 #include "net/wire/request.h"
-#include "schema/list_groups.h"
+#include "schema/list_group_lags.h"
 
-/* Responds to the request. `query` must live as long as the request. */
+typedef void list_lags_done(struct request *rq,
+                            const struct list_group_lags_response *out);
+/* Authorizes and runs the request. `done` must respond. `in` must live as long
+ * as the request, and `out` does. */
 void list_lags_begin(struct request *rq,
-                     const struct list_groups_request_lag_query *query);
+                     const struct list_group_lags_request *in,
+                     list_lags_done *done);
 
 #endif

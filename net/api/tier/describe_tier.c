@@ -1,6 +1,7 @@
 /* This broker's store and tiered replicas, for `flotilla tier status`, `cluster
- * health` and the console. The request extends DescribeLogDirs, so that Kafka
- * and earlier releases respond to it instead of closing the connection. */
+ * health` and the console. */
+#include "net/api/tier/describe_tier.h"
+
 #include <stdio.h>
 
 #include "broker/cluster_health.h"
@@ -8,11 +9,10 @@
 #include "broker/tier/tier_report.h"
 #include "metadata/tier/tier_state.h"
 #include "net/route/partition_api.h"
-#include "schema/describe_log_dirs.h"
 
-typedef struct describe_log_dirs_response_tiered_topic tiered_topic;
-typedef struct describe_log_dirs_response_tiered_replica tiered_replica;
-typedef struct describe_log_dirs_response_generation generation_row;
+typedef struct describe_tier_response_tiered_topic tiered_topic;
+typedef struct describe_tier_response_tiered_replica tiered_replica;
+typedef struct describe_tier_response_generation generation_row;
 
 enum finding {
     FAULTED,
@@ -50,7 +50,8 @@ struct tier_call {
         struct store_health health;
         char failure[OBJECT_MESSAGE_MAX];
     } store;
-    struct describe_log_dirs_response_tier out;
+    struct describe_tier_response out;
+    describe_tier_done *done;
     struct partition_examples found[FINDINGS];
     struct wire_str first_detail[FINDINGS];
     struct wire_str broker_warnings[1 + FINDINGS], cluster_warning;
@@ -86,7 +87,7 @@ static void warn(struct tier_call *call, const char *text)
     call->broker_warnings[call->out.n_broker_warnings++] = wire_str_of(text);
 }
 
-static void respond(struct partition_fan *fan)
+static void finish(struct partition_fan *fan)
 {
     struct tier_call *call = (struct tier_call *)fan;
     struct arena *arena = &fan->rq->arena;
@@ -102,8 +103,7 @@ static void respond(struct partition_fan *fan)
                               e->names, cause, finding_texts[i].advice));
         }
     }
-    request_respond(fan->rq, &describe_log_dirs_response_message,
-                    &(struct describe_log_dirs_response){.tier = &call->out});
+    call->done(fan->rq, &call->out);
 }
 
 /* ---- the replicas -------------------------------------------------------- */
@@ -263,12 +263,18 @@ static void store_health_back(struct api_metadata_step *step)
     describe_store(call, step->rq);
     describe_ownership(call, step->rq->shard->image);
     partition_fan_begin(&call->fan, step->rq, &list, call->out.n_topics,
-                        respond);
+                        finish);
 }
 
-void api_describe_tier(struct request *rq)
+void describe_tier_begin(struct request *rq, describe_tier_done *done)
 {
     struct tier_call *call = api_alloc(rq, 1, sizeof *call);
+    call->out.error_code = (int16_t)access_cluster(rq, ACCESS_DESCRIBE);
+    if (call->out.error_code != KAFKA_NONE) {
+        done(rq, &call->out);
+        return;
+    }
+    call->done = done;
     call->out.broker_warnings = call->broker_warnings;
     call->out.cluster_warnings = &call->cluster_warning;
     call->out.generations = call->generations;
@@ -277,4 +283,18 @@ void api_describe_tier(struct request *rq)
     call->store.step.then = read_store_health;
     call->store.step.back = store_health_back;
     api_metadata_begin(rq, &call->store.step);
+}
+
+static void send_response(struct request *rq,
+                          const struct describe_tier_response *out)
+{
+    request_respond(rq, &describe_tier_response_message, out);
+}
+
+void api_describe_tier(struct request *rq)
+{
+    struct describe_tier_request *in = api_alloc(rq, 1, sizeof *in);
+    if (request_decode(rq, &describe_tier_request_message, in)) {
+        describe_tier_begin(rq, send_response);
+    }
 }

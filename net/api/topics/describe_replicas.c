@@ -1,35 +1,35 @@
 /* Describes this broker's replicas, even of leaderless partitions, so that an
  * operator can see what a forced recovery would lose
  * (metadata/placement/force_recover.h). */
+#include "net/api/topics/describe_replicas.h"
+
 #include "broker/shard/shard_salvage.h"
-#include "metadata/placement/force_recover.h"
 #include "net/route/partition_api.h"
 #include "partition/load/survey.h"
-#include "schema/describe_quorum.h"
 
 struct replica_part {
     struct partition_step step;
     struct partition_timestamp lookup;
     struct partition_survey survey;
     int n_waits; /* for those two, and for part_start */
-    struct describe_quorum_response_replica_state self, condition;
     char problem[128];
-    struct describe_quorum_response_partition *out;
+    struct describe_replicas_response_partition *out;
 };
 
 struct replicas_call {
     struct partition_fan fan;
-    const struct describe_quorum_request *in;
-    struct describe_quorum_response out;
+    const struct describe_replicas_request *in;
+    struct describe_replicas_response out;
+    describe_replicas_done *done;
     /* the topic being processed */
     const struct image_topic *topic;
     enum kafka_error error;
 };
 
-static void respond(struct partition_fan *fan)
+static void finish(struct partition_fan *fan)
 {
     struct replicas_call *call = (struct replicas_call *)fan;
-    request_respond(fan->rq, &describe_quorum_response_message, &call->out);
+    call->done(fan->rq, &call->out);
 }
 
 static void wait_ended(struct replica_part *part)
@@ -42,24 +42,24 @@ static void wait_ended(struct replica_part *part)
 static void lookup_done(struct partition_timestamp *lookup)
 {
     struct replica_part *part = lookup->arg;
-    part->self.last_caught_up_timestamp = lookup->timestamp_ms;
+    part->out->last_timestamp_ms = lookup->timestamp_ms;
     wait_ended(part);
 }
 
 static void survey_done(struct partition_survey *survey)
 {
     struct replica_part *part = survey->arg;
-    part->condition.log_end_offset = survey->stored_bytes;
-    part->condition.last_fetch_timestamp = survey->stranded_end.v;
+    part->out->stored_bytes = survey->stored_bytes;
+    part->out->stranded_end_offset = survey->stranded_end.v;
     wait_ended(part);
 }
 
 static void describe_condition(struct replica_part *part, struct partition *p)
 {
     if (p != NULL) {
-        part->condition.replica_id = (int32_t)partition_condition(
-            p, part->problem, sizeof part->problem);
-        part->out->error_message = wire_str_of(part->problem);
+        part->out->condition =
+            (int8_t)partition_condition(p, part->problem, sizeof part->problem);
+        part->out->problem = wire_str_of(part->problem);
         part->survey =
             (struct partition_survey){.cb = survey_done, .arg = part};
         part->n_waits++;
@@ -67,15 +67,11 @@ static void describe_condition(struct replica_part *part, struct partition *p)
             survey_done(&part->survey);
         }
     } else if (shard_is_corrupt(part->step.task.to, &part->step.id)) {
-        part->condition.replica_id = REPLICA_UNUSABLE;
-        part->out->error_message = WIRE_STR(REPLICA_UNUSABLE_TEXT);
-        part->condition.last_fetch_timestamp =
+        part->out->condition = REPLICA_UNUSABLE;
+        part->out->problem = WIRE_STR(REPLICA_UNUSABLE_TEXT);
+        part->out->stranded_end_offset =
             shard_stranded_end(part->step.task.to, &part->step.id);
-    } else {
-        return;
     }
-    part->out->observers = &part->condition;
-    part->out->n_observers = 1;
 }
 
 static void part_start(struct partition_step *step, struct partition *p)
@@ -90,17 +86,15 @@ static void part_start(struct partition_step *step, struct partition *p)
     }
     kafka_offset committed = partition_high_watermark(p);
     part->out->leader_id = partition_role(p).leader;
-    part->out->leader_epoch = (int32_t)group_last_term(partition_group(p)).v;
+    part->out->last_term = (int32_t)group_last_term(partition_group(p)).v;
     part->out->high_watermark = committed.v;
-    part->self.log_end_offset = partition_end(p).v;
-    part->out->current_voters = &part->self;
-    part->out->n_current_voters = 1;
+    part->out->log_end_offset = partition_end(p).v;
     part->lookup = (struct partition_timestamp){
         .offset = {committed.v - 1}, .cb = lookup_done, .arg = part};
     /* After a restart without a leader, only records flushed to segments are
      * known to be committed, so prefer the last uncommitted record. */
-    part->self.last_caught_up_timestamp = partition_uncommitted_timestamp(p);
-    if (part->self.last_caught_up_timestamp >= 0 ||
+    part->out->last_timestamp_ms = partition_uncommitted_timestamp(p);
+    if (part->out->last_timestamp_ms >= 0 ||
         committed.v <= partition_log_start(p).v) {
         wait_ended(part);
     } else if (partition_timestamp_at(p, &part->lookup)) {
@@ -116,17 +110,13 @@ static void part_back(struct partition_step *step)
 static int topic_begin(struct partition_fan *fan, int t)
 {
     struct replicas_call *call = (struct replicas_call *)fan;
-    const struct describe_quorum_request_topic *in = &call->in->topics[t];
-    struct describe_quorum_response_topic *out = &call->out.topics[t];
-    bool named = in->topic_name.n > 0 && in->topic_name.p[0] == RECOVER_ASKS;
-    struct wire_str name = {.p = in->topic_name.p + named,
-                            .n = in->topic_name.n - named};
+    const struct describe_replicas_request_topic *in = &call->in->topics[t];
+    struct describe_replicas_response_topic *out = &call->out.topics[t];
     call->topic = NULL;
     call->error =
-        named ? access_topic(fan->rq, ACCESS_GRANTED, name, NULL, &call->topic)
-              : KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+        access_topic(fan->rq, ACCESS_GRANTED, in->name, NULL, &call->topic);
     if (fan->part == 0) {
-        out->topic_name = in->topic_name;
+        out->name = in->name;
         out->partitions = api_alloc(fan->rq, (size_t)in->n_partitions,
                                     sizeof *out->partitions);
         out->n_partitions = in->n_partitions;
@@ -137,37 +127,56 @@ static int topic_begin(struct partition_fan *fan, int t)
 static void part_next(struct partition_fan *fan, int t, int p)
 {
     struct replicas_call *call = (struct replicas_call *)fan;
-    struct describe_quorum_response_partition *out =
+    struct describe_replicas_response_partition *out =
         &call->out.topics[t].partitions[p];
     struct partition_id id;
-    out->partition_index = call->in->topics[t].partitions[p].partition_index;
-    out->error_message = WIRE_STR("");
-    out->leader_id = out->leader_epoch = -1;
-    out->high_watermark = -1;
-    enum kafka_error e =
-        partition_api_find(call->error, call->topic, out->partition_index, &id);
-    if (e != KAFKA_NONE) {
-        out->error_code = (int16_t)e;
-        return;
+    *out = (struct describe_replicas_response_partition){
+        .partition_index = call->in->topics[t].partitions[p],
+        .leader_id = -1,
+        .last_term = -1,
+        .high_watermark = -1,
+        .log_end_offset = -1,
+        .last_timestamp_ms = -1,
+        .condition = -1,
+        .problem = WIRE_STR("")};
+    out->error_code = (int16_t)partition_api_find(call->error, call->topic,
+                                                  out->partition_index, &id);
+    if (out->error_code == KAFKA_NONE) {
+        struct replica_part *part = api_alloc(fan->rq, 1, sizeof *part);
+        part->out = out;
+        partition_step_begin(fan, &part->step, &id, part_start, part_back);
     }
-    struct replica_part *part = api_alloc(fan->rq, 1, sizeof *part);
-    part->out = out;
-    part->self.replica_id = broker_node(fan->rq->shard->broker);
-    part->self.last_fetch_timestamp = part->self.last_caught_up_timestamp = -1;
-    partition_step_begin(fan, &part->step, &id, part_start, part_back);
 }
 
-static const struct partition_list list = {topic_begin, part_next};
-
-void api_describe_replicas(struct request *rq,
-                           const struct describe_quorum_request *in)
+void describe_replicas_begin(struct request *rq,
+                             const struct describe_replicas_request *in,
+                             describe_replicas_done *done)
 {
+    static const struct partition_list list = {topic_begin, part_next};
     struct replicas_call *call = api_alloc(rq, 1, sizeof *call);
     call->in = in;
-    describe_quorum_response_init(&call->out);
-    call->out.error_message = WIRE_STR("");
+    call->done = done;
+    call->out.error_code = (int16_t)access_cluster(rq, ACCESS_DESCRIBE);
+    if (call->out.error_code != KAFKA_NONE) {
+        done(rq, &call->out);
+        return;
+    }
     call->out.topics =
         api_alloc(rq, (size_t)in->n_topics, sizeof *call->out.topics);
     call->out.n_topics = in->n_topics;
-    partition_fan_begin(&call->fan, rq, &list, in->n_topics, respond);
+    partition_fan_begin(&call->fan, rq, &list, in->n_topics, finish);
+}
+
+static void send_response(struct request *rq,
+                          const struct describe_replicas_response *out)
+{
+    request_respond(rq, &describe_replicas_response_message, out);
+}
+
+void api_describe_replicas(struct request *rq)
+{
+    struct describe_replicas_request *in = api_alloc(rq, 1, sizeof *in);
+    if (request_decode(rq, &describe_replicas_request_message, in)) {
+        describe_replicas_begin(rq, in, send_response);
+    }
 }

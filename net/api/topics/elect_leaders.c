@@ -11,6 +11,7 @@
 #include "metadata/placement/force_recover.h"
 #include "metadata/placement/replace_disk.h"
 #include "net/api/audit_event.h"
+#include "net/api/legacy/legacy.h"
 #include "schema/elect_leaders.h"
 
 #define POLL_MS 50
@@ -361,10 +362,7 @@ void api_elect_leaders(struct request *rq)
         return;
     }
     enum kafka_error e = access_cluster(rq, ACCESS_ALTER);
-    if (e == KAFKA_NONE && call->in.n_topic_partitions > 0 &&
-        call->in.election_type >= ELECT_SALVAGE &&
-        call->in.election_type <= ELECT_SALVAGE + SALVAGE_DROP) {
-        api_salvage_replicas(rq, &call->in);
+    if (e == KAFKA_NONE && legacy_elect_leaders(rq, &call->in)) {
         return;
     }
     elect_leaders_response_init(&call->out);

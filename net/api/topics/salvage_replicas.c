@@ -1,18 +1,18 @@
-/* ElectLeaders with ELECT_SALVAGE, for `flotilla partition force-recover`. The
- * response waits until unusable files are rebuilt, but not for the verification
- * of usable ones. describe_replicas.c reports the outcome. */
+/* SalvageReplicas, for `flotilla partition force-recover`. The response waits
+ * until unusable files are rebuilt, but not for the verification of usable
+ * ones. describe_replicas.c reports the outcome. */
+#include "net/api/topics/salvage_replicas.h"
+
 #include "broker/shard/shard_salvage.h"
-#include "metadata/placement/force_recover.h"
-#include "net/api/audit_event.h"
 #include "net/route/partition_api.h"
-#include "schema/elect_leaders.h"
 
 #define POLL_MS 10
 
 struct salvage_call {
     struct partition_fan fan;
-    const struct elect_leaders_request *in;
-    struct elect_leaders_response out;
+    const struct salvage_replicas_request *in;
+    struct salvage_replicas_response out;
+    salvage_replicas_done *done;
     struct request_audit audit;
     const struct image_topic *topic; /* the topic being processed */
     enum kafka_error error;
@@ -23,14 +23,13 @@ struct salvage_part {
     struct env_timer timer;
     enum salvage_mode mode;
     struct wire_str topic;
-    struct elect_leaders_response_partition_result *out;
+    struct salvage_replicas_response_partition *out;
 };
 
-static void respond(struct partition_fan *fan)
+static void finish(struct partition_fan *fan)
 {
     struct salvage_call *call = (struct salvage_call *)fan;
-    audit_event_respond(fan->rq, &call->audit, &elect_leaders_response_message,
-                        &call->out);
+    call->done(fan->rq, &call->out, &call->audit);
 }
 
 static void end_when_rebuilt(struct env_timer *timer)
@@ -74,18 +73,16 @@ static void part_back(struct partition_step *step)
 static int topic_begin(struct partition_fan *fan, int t)
 {
     struct salvage_call *call = (struct salvage_call *)fan;
-    const struct elect_leaders_request_topic_partition *in =
-        &call->in->topic_partitions[t];
-    struct elect_leaders_response_replica_election_result *out =
-        &call->out.replica_election_results[t];
+    const struct salvage_replicas_request_topic *in = &call->in->topics[t];
+    struct salvage_replicas_response_topic *out = &call->out.topics[t];
     call->topic = NULL;
     call->error =
-        access_topic(fan->rq, ACCESS_GRANTED, in->topic, NULL, &call->topic);
+        access_topic(fan->rq, ACCESS_GRANTED, in->name, NULL, &call->topic);
     if (fan->part == 0) {
-        out->topic = in->topic;
-        out->partition_result = api_alloc(fan->rq, (size_t)in->n_partitions,
-                                          sizeof *out->partition_result);
-        out->n_partition_result = in->n_partitions;
+        out->name = in->name;
+        out->partitions = api_alloc(fan->rq, (size_t)in->n_partitions,
+                                    sizeof *out->partitions);
+        out->n_partitions = in->n_partitions;
     }
     return in->n_partitions;
 }
@@ -93,33 +90,57 @@ static int topic_begin(struct partition_fan *fan, int t)
 static void part_next(struct partition_fan *fan, int t, int p)
 {
     struct salvage_call *call = (struct salvage_call *)fan;
-    struct elect_leaders_response_partition_result *out =
-        &call->out.replica_election_results[t].partition_result[p];
+    struct salvage_replicas_response_partition *out =
+        &call->out.topics[t].partitions[p];
     struct partition_id id;
-    out->partition_id = call->in->topic_partitions[t].partitions[p];
+    out->partition_index = call->in->topics[t].partitions[p];
     out->error_message = WIRE_NULL_STR;
     out->error_code = (int16_t)partition_api_find(call->error, call->topic,
-                                                  out->partition_id, &id);
+                                                  out->partition_index, &id);
     if (out->error_code == KAFKA_NONE) {
         struct salvage_part *part = api_alloc(fan->rq, 1, sizeof *part);
-        part->mode =
-            (enum salvage_mode)(call->in->election_type - ELECT_SALVAGE);
-        part->topic = call->in->topic_partitions[t].topic;
+        part->mode = (enum salvage_mode)call->in->mode;
+        part->topic = call->in->topics[t].name;
         part->out = out;
         partition_step_begin(fan, &part->step, &id, part_start, part_back);
     }
 }
 
-void api_salvage_replicas(struct request *rq,
-                          const struct elect_leaders_request *in)
+void salvage_replicas_begin(struct request *rq,
+                            const struct salvage_replicas_request *in,
+                            salvage_replicas_done *done)
 {
     static const struct partition_list list = {topic_begin, part_next};
     struct salvage_call *call = api_alloc(rq, 1, sizeof *call);
     call->in = in;
-    elect_leaders_response_init(&call->out);
-    call->out.replica_election_results =
-        api_alloc(rq, (size_t)in->n_topic_partitions,
-                  sizeof *call->out.replica_election_results);
-    call->out.n_replica_election_results = in->n_topic_partitions;
-    partition_fan_begin(&call->fan, rq, &list, in->n_topic_partitions, respond);
+    call->done = done;
+    enum kafka_error e = access_cluster(rq, ACCESS_ALTER);
+    if (e == KAFKA_NONE &&
+        (in->mode < SALVAGE_EXACT || in->mode > SALVAGE_DROP)) {
+        e = KAFKA_INVALID_REQUEST;
+    }
+    if (e != KAFKA_NONE) {
+        call->out.error_code = (int16_t)e;
+        done(rq, &call->out, &call->audit);
+        return;
+    }
+    call->out.topics =
+        api_alloc(rq, (size_t)in->n_topics, sizeof *call->out.topics);
+    call->out.n_topics = in->n_topics;
+    partition_fan_begin(&call->fan, rq, &list, in->n_topics, finish);
+}
+
+static void send_response(struct request *rq,
+                          const struct salvage_replicas_response *out,
+                          struct request_audit *audit)
+{
+    audit_event_respond(rq, audit, &salvage_replicas_response_message, out);
+}
+
+void api_salvage_replicas(struct request *rq)
+{
+    struct salvage_replicas_request *in = api_alloc(rq, 1, sizeof *in);
+    if (request_decode(rq, &salvage_replicas_request_message, in)) {
+        salvage_replicas_begin(rq, in, send_response);
+    }
 }

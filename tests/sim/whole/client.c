@@ -311,7 +311,7 @@ void client_ask(struct client *c, int broker, int16_t api_key,
     *p = (struct pending){
         .correlation = ++c->next_correlation,
         .api_key = api_key,
-        .version = c->version[api_key],
+        .version = api_key < API_KEYS ? c->version[api_key] : 0,
         .starts = sim_node_starts(c->world->brokers[broker].node),
         .asked_ns = sim_now_ns(c->world->sim),
         .cb = cb,

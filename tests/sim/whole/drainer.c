@@ -8,6 +8,7 @@
 #include "jepsen/support/random.h"
 #include "metadata/placement/drain.h"
 #include "metadata/placement/replica_policy.h"
+#include "schema/drain_broker.h"
 #include "schema/incremental_alter_configs.h"
 #include "tests/sim/whole/impl.h"
 
@@ -55,10 +56,11 @@ static bool is_unknown(const struct drainer *d)
 static void done(void *arg, const struct answer *answer)
 {
     struct drainer *d = arg;
-    const struct incremental_alter_configs_response *in = answer->response;
+    const struct drain_broker_response *drain = answer->response;
+    const struct incremental_alter_configs_response *pause = answer->response;
     d->asked = false;
     if (answer->fate == FATE_ANSWERED) {
-        int16_t e = in->responses[0].error_code;
+        int16_t e = d->request == DRAINS ? drain->error_code : pause->responses[0].error_code;
         /* A repeated undrain is rejected if the first attempt succeeded but its
          * response was lost: the broker is not registered yet, and has no
          * settings left. */
@@ -163,31 +165,30 @@ static void undrain(struct drainer *d)
     d->want = DRAIN_NONE;
 }
 
-static void send_request(struct drainer *d)
+static void send_pause(struct drainer *d)
 {
-    char node[16] = ""; /* empty: the setting applies to all brokers */
-    bool drains = d->request == DRAINS;
-    bool back = drains ? d->want == DRAIN_NONE : d->request == RESUMES;
-    struct incremental_alter_configs_request q;
+    bool resumes = d->request == RESUMES;
     struct incremental_alter_configs_request_config config = {
-        .name = wire_str_of(drains ? DRAIN_KEY : PAUSED_KEY),
-        .config_operation = back ? OP_DELETE : OP_SET,
-        .value = back     ? WIRE_NULL_STR
-                 : drains ? wire_str_of(drain_name(d->want))
-                          : WIRE_STR("true")};
+        .name = wire_str_of(PAUSED_KEY),
+        .config_operation = resumes ? OP_DELETE : OP_SET,
+        .value = resumes ? WIRE_NULL_STR : WIRE_STR("true")};
     struct incremental_alter_configs_request_resource resource = {
-        .resource_type = RESOURCE_BROKER, .configs = &config, .n_configs = 1};
-    if (drains) {
-        snprintf(node, sizeof node, "%d", d->at + 1);
-    }
-    resource.resource_name = wire_str_of(node);
-    incremental_alter_configs_request_init(&q);
-    q.resources = &resource;
-    q.n_resources = 1;
-    d->asked = true;
-    d->was_unknown = is_unknown(d);
+        .resource_type = RESOURCE_BROKER, .resource_name = WIRE_STR(""), .configs = &config, .n_configs = 1};
+    const struct incremental_alter_configs_request q = {.resources = &resource, .n_resources = 1};
     client_ask(&d->client, client_any_broker(&d->client),
                API_INCREMENTAL_ALTER_CONFIGS, &q, done, d);
+}
+
+static void send_request(struct drainer *d)
+{
+    const struct drain_broker_request q = {.broker_id = d->at + 1, .mode = wire_str_of(drain_name(d->want))};
+    d->asked = true;
+    d->was_unknown = is_unknown(d);
+    if (d->request == DRAINS) {
+        client_ask(&d->client, client_any_broker(&d->client), API_DRAIN_BROKER, &q, done, d);
+    } else {
+        send_pause(d);
+    }
 }
 
 /* Chooses the next request after one has completed. */

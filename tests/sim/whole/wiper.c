@@ -12,11 +12,10 @@
 #include "metadata/placement/replace_disk.h"
 #include "raft/group/group_impl.h"
 #include "schema/elect_leaders.h"
-#include "schema/incremental_alter_configs.h"
+#include "schema/replace_disk.h"
 #include "tests/sim/whole/impl.h"
 
-enum { OP_SET = 0 };
-enum { RESOURCE_BROKER = 4, ELECT_UNCLEAN = 1 }; /* Kafka's values */
+enum { ELECT_UNCLEAN = 1 }; /* Kafka's value */
 
 struct wiper {
     struct client client;
@@ -41,10 +40,10 @@ static void again(struct wiper *w)
 static void replaced(void *arg, const struct answer *answer)
 {
     struct wiper *w = arg;
-    const struct incremental_alter_configs_response *in = answer->response;
+    const struct replace_disk_response *in = answer->response;
     int16_t e = KAFKA_REQUEST_TIMED_OUT;
     if (answer->fate == FATE_ANSWERED) {
-        e = in->responses[0].error_code;
+        e = in->error_code;
     }
     if (e == KAFKA_NONE) {
         w->untold &= w->untold - 1;
@@ -59,21 +58,8 @@ static void replaced(void *arg, const struct answer *answer)
 
 static void replace(struct wiper *w)
 {
-    char node[16];
-    struct incremental_alter_configs_request q;
-    struct incremental_alter_configs_request_config config = {
-        .name = wire_str_of(REPLACE_KEY),
-        .config_operation = OP_SET,
-        .value = WIRE_STR("once")};
-    struct incremental_alter_configs_request_resource resource = {
-        .resource_type = RESOURCE_BROKER, .configs = &config, .n_configs = 1};
-    snprintf(node, sizeof node, "%d", __builtin_ctz(w->untold) + 1);
-    resource.resource_name = wire_str_of(node);
-    incremental_alter_configs_request_init(&q);
-    q.resources = &resource;
-    q.n_resources = 1;
-    client_ask(&w->client, client_any_broker(&w->client),
-               API_INCREMENTAL_ALTER_CONFIGS, &q, replaced, w);
+    const struct replace_disk_request q = {.broker_id = __builtin_ctz(w->untold) + 1, .accept_data_loss = true};
+    client_ask(&w->client, client_any_broker(&w->client), API_REPLACE_DISK, &q, replaced, w);
 }
 
 static void recovered(void *arg, const struct answer *answer)

@@ -6,7 +6,7 @@
 #include "net/api/groups/lag_ranking.h"
 
 static struct arena arena;
-static struct list_groups_response_lags out;
+static struct list_group_lags_response out;
 
 static void teardown(void)
 {
@@ -89,7 +89,7 @@ START_TEST(test_sums)
     end(r);
     ck_assert_int_eq(out.checked_groups, 2);
     ck_assert_int_eq(out.n_groups, 1);
-    const struct list_groups_response_group_lag *g = out.groups;
+    const struct list_group_lags_response_group_lag *g = out.groups;
     ck_assert(g->lag == 7 && g->partial && g->lag_ms == 40 && g->members == 2);
     ck_assert(g->topic_count == 3 && g->n_topics == 2 && g->n_states == 4);
     ck_assert(wire_str_is(g->topics[0], "a") && wire_str_is(g->topics[1], "b"));

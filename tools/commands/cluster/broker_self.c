@@ -3,13 +3,12 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "metadata/placement/force_recover.h"
+#include "schema/describe_broker.h"
 #include "tools/cli/row.h"
 #include "tools/client/address.h"
 #include "tools/client/metadata.h"
 #include "tools/client/request.h"
 
-#define VERSION 2 /* the first version with error messages */
 #define SKEW_MAX_MS 5000
 #define REQUEST_MS 2000
 
@@ -33,33 +32,29 @@ enum outcome {
 static enum outcome send_request(const struct cli *cli, const char *address,
                                  int timeout_ms, struct self *self)
 {
-    int16_t error;
     const struct client_request call = {.cli = cli,
                                         .address = address,
                                         .timeout_ms = timeout_ms,
-                                        .version = VERSION};
+                                        .api = API_DESCRIBE_BROKER};
+    struct describe_broker_response out;
     int64_t begun = cli_now_ms();
-    const struct describe_quorum_response_partition *p =
-        client_quorum(call, DESCRIBE_SELF_TOPIC, NULL, &error);
-    bool responded = error != KAFKA_NETWORK_EXCEPTION;
-    bool told = p != NULL && p->n_current_voters == 1 &&
-                p->current_voters->last_fetch_timestamp >= 0;
-    if (told) {
-        const struct describe_quorum_response_replica_state *state =
-            p->current_voters;
-        *self = (struct self){
-            .node = state->replica_id,
-            .damage = {.corrupt = p->high_watermark > 0,
-                       .diverged = state->log_end_offset > 0},
-            .least_offset_ms = state->last_fetch_timestamp - cli_now_ms(),
-            .most_offset_ms = state->last_fetch_timestamp - begun};
-        struct wire_str text = p->error_message;
-        if (text.n > 0) {
-            snprintf(self->not_ready, sizeof self->not_ready, "%.*s",
-                     (int)text.n, text.p);
-        }
+    if (!client_request(&call, &(struct describe_broker_request){0}, NULL,
+                        &out)) {
+        return SELF_NO_RESPONSE;
     }
-    return told ? SELF_DESCRIBED : responded ? SELF_DECLINED : SELF_NO_RESPONSE;
+    if (out.error_code != KAFKA_NONE) {
+        return SELF_DECLINED;
+    }
+    *self = (struct self){.node = out.node_id,
+                          .damage = {.corrupt = out.corrupt_replicas > 0,
+                                     .diverged = out.has_diverged_files},
+                          .least_offset_ms = out.wall_clock_ms - cli_now_ms(),
+                          .most_offset_ms = out.wall_clock_ms - begun};
+    if (out.not_ready_reason.n > 0) {
+        snprintf(self->not_ready, sizeof self->not_ready, "%.*s",
+                 (int)out.not_ready_reason.n, out.not_ready_reason.p);
+    }
+    return SELF_DESCRIBED;
 }
 
 /* Returns the id of another broker with the same address and state, or -1. */

@@ -1,12 +1,10 @@
-/* Requests balancing by setting BALANCE_KEY in the cluster-wide configuration.
- * The cluster does the work, and deletes the key when it is done. */
+/* Requests balancing with BalanceCluster. The cluster does the work. */
 #include "tools/commands/cluster/cluster_balance.h"
 
 #include <stdio.h>
 
-#include "metadata/placement/balance.h"
+#include "schema/balance_cluster.h"
 #include "tools/client/loop.h"
-#include "tools/commands/config/broker_config_set.h"
 #include "tools/commands/partition/move_watch.h"
 #include "tools/commands/node/node_disks.h"
 #include "tools/commands/node/node_plan.h"
@@ -146,9 +144,24 @@ static void warn_of_full_brokers(const struct cli *cli,
     }
 }
 
+int cluster_balance_request(const struct cli *cli, bool cancel)
+{
+    const struct balance_cluster_request in = {
+        .cancel = cancel, .validate_only = cli_has(cli, "dry-run")};
+    const struct client_request call = {
+        .cli = cli, .api = API_BALANCE_CLUSTER, .patient = true};
+    struct balance_cluster_response out;
+    int status = EXIT_DONE;
+    return client_change(&call, &in, NULL, &out, &status)
+               ? operation_status(cli,
+                                  cancel ? "Balancing was not cancelled"
+                                         : "Balancing was not started",
+                                  out.error_code, out.error_message)
+               : status;
+}
+
 int cluster_balance_run(struct cli *cli)
 {
-    const struct broker_setting once = {BALANCE_KEY, "once"};
     struct nodes nodes;
     int status = EXIT_DONE;
     cli_output(cli);
@@ -165,7 +178,7 @@ int cluster_balance_run(struct cli *cli)
     nodes_free(&nodes);
     bool dry = cli_has(cli, "dry-run");
     if (json_array_size(rows) > 0) {
-        status = broker_set(cli, -1, &once, 1);
+        status = cluster_balance_request(cli, false);
         if (status == EXIT_DONE && !dry && !cli_has(cli, "no-wait")) {
             status = watch(cli, (int)json_array_size(rows));
         }

@@ -7,5 +7,7 @@
 extern const struct cli_option cluster_balance_options[];
 extern const char cluster_balance_more[];
 int cluster_balance_run(struct cli *cli);
+/* Starts or cancels the balancing, and returns the exit status. */
+int cluster_balance_request(const struct cli *cli, bool cancel);
 
 #endif

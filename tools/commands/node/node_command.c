@@ -1,5 +1,4 @@
-/* These commands only set DRAIN_KEY in the broker's dynamic configuration. The
- * cluster does the work. */
+/* These commands only send DrainBroker. The cluster does the work. */
 #include "tools/commands/node/node_command.h"
 
 #include <errno.h>
@@ -8,10 +7,11 @@
 #include <string.h>
 #include <time.h>
 
+#include "schema/drain_broker.h"
 #include "tools/cli/row.h"
 #include "tools/client/request.h"
-#include "tools/commands/config/broker_config_set.h"
 #include "tools/commands/node/node_disks.h"
+#include "tools/commands/node/node_impact.h"
 #include "tools/commands/node/node_plan.h"
 #include "tools/commands/node/node_watch.h"
 #include "tools/query/nodes.h"
@@ -243,18 +243,27 @@ int node_list_run(struct cli *cli)
 }
 
 /* ---- setting the drain mode ---------------------------------------------- */
-/* Sets the drain mode. CORDON_KEY is not changed, because a drain already keeps
- * new replicas away. A `for_ms` of 0 means no time limit. */
-static int set_drain(const struct cli *cli, int32_t id, enum drain drain,
-                     int64_t for_ms)
+int node_set_drain(const struct cli *cli, int32_t id, enum drain drain,
+                   int64_t for_ms)
 {
-    char until[24];
-    const struct broker_setting settings[] = {
-        {DRAIN_KEY, drain == DRAIN_NONE ? NULL : drain_name(drain)},
-        {DRAIN_UNTIL_KEY, until}};
-    snprintf(until, sizeof until, "%lld",
-             ((long long)time(NULL) + 1) * 1000 + (long long)for_ms);
-    return broker_set(cli, id, settings, for_ms > 0 ? 2 : 1);
+    char failed[64];
+    snprintf(failed, sizeof failed, "Broker %d was not %s", (int)id,
+             drain == DRAIN_NONE     ? "undrained"
+             : drain == DRAIN_REMOVE ? "removed"
+                                     : "drained");
+    const struct drain_broker_request in = {
+        .broker_id = id,
+        .mode = wire_str_of(drain_name(drain)),
+        .until_ms = for_ms > 0 ? ((int64_t)time(NULL) + 1) * 1000 + for_ms : 0,
+        .validate_only = cli_has(cli, "dry-run")};
+    const struct client_request call = {
+        .cli = cli, .api = API_DRAIN_BROKER, .patient = true};
+    struct drain_broker_response out;
+    int status = EXIT_DONE;
+    return client_change(&call, &in, NULL, &out, &status)
+               ? operation_status(cli, failed, out.error_code,
+                                  out.error_message)
+               : status;
 }
 
 /* Prints the broker's current row, unless it was removed. */
@@ -321,7 +330,7 @@ static void warn_of_kept_leaders(const struct cli *cli, int32_t id,
 static int drain_and_watch(const struct cli *cli, const struct nodes *nodes,
                            int32_t id, enum drain drain, int64_t for_ms)
 {
-    int status = set_drain(cli, id, drain, for_ms);
+    int status = node_set_drain(cli, id, drain, for_ms);
     if (status == EXIT_DONE && !cli_has(cli, "no-wait")) {
         status = node_watch(cli, nodes, id, drain);
     }
@@ -363,8 +372,8 @@ int node_drain_run(struct cli *cli)
     if (drain != DRAIN_LEADERS) {
         node_disks_query(cli, &nodes);
     }
-    json_t *rows = drain == DRAIN_LEADERS ? node_plan_leaders(&nodes, id)
-                                          : node_plan(&nodes, id);
+    json_t *rows = drain == DRAIN_LEADERS ? node_impact_leaders(cli, &nodes, id)
+                                          : node_impact_moves(cli, &nodes, id);
     if (cli_has(cli, "dry-run")) {
         node_plan_print(cli, rows);
     }
@@ -376,7 +385,7 @@ int node_drain_run(struct cli *cli)
         two_replicas_warn_drain(cli, &nodes, id);
     }
     if (status == EXIT_DONE && cli_has(cli, "dry-run")) {
-        status = set_drain(cli, id, drain, for_ms);
+        status = node_set_drain(cli, id, drain, for_ms);
     } else if (status == EXIT_DONE) {
         status = drain_and_watch(cli, &nodes, id, drain, for_ms);
         print_node(cli, id);
@@ -396,7 +405,7 @@ int node_undrain_run(struct cli *cli)
         return status;
     }
     const struct node *n = nodes_find(&nodes, id);
-    status = set_drain(cli, id, DRAIN_NONE, 0);
+    status = node_set_drain(cli, id, DRAIN_NONE, 0);
     if (status != EXIT_DONE) {
         status = status == EXIT_REFUSED && n == NULL ? EXIT_NOT_FOUND : status;
     } else if (cli_has(cli, "dry-run") && cli_output(cli) == OUTPUT_JSON) {
@@ -505,7 +514,7 @@ static int remove_broker(struct cli *cli, int32_t id, int32_t with)
         return status;
     }
     node_disks_query(cli, &nodes);
-    json_t *rows = node_plan(&nodes, id);
+    json_t *rows = node_impact_moves(cli, &nodes, id);
     json_t *first = with < 0 ? NULL : node_plan_substitute(rows, id, with);
     if (cli_has(cli, "dry-run")) {
         node_plan_print(cli, rows);
@@ -520,8 +529,8 @@ static int remove_broker(struct cli *cli, int32_t id, int32_t with)
         status = json_array_size(first) > 0
                      ? permissions_to_alter(cli, EXIT_REFUSED)
                      : EXIT_DONE;
-        status =
-            status == EXIT_DONE ? set_drain(cli, id, DRAIN_REMOVE, 0) : status;
+        status = status == EXIT_DONE ? node_set_drain(cli, id, DRAIN_REMOVE, 0)
+                                     : status;
     } else if (status == EXIT_DONE) {
         status = confirm_and_remove(cli, &nodes, id, first);
         if (status == EXIT_DONE && with >= 0 && !cli_has(cli, "no-wait")) {

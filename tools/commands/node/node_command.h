@@ -17,6 +17,10 @@ extern const struct cli_option node_replace_options[];
 extern const char node_replace_more[];
 int node_replace_run(struct cli *cli);
 
+/* Starts or ends a drain, and returns the exit status. A `for_ms` of 0 means no
+ * time limit. With --dry-run the cluster only validates the change. */
+int node_set_drain(const struct cli *cli, int32_t id, enum drain drain,
+                   int64_t for_ms);
 /* The broker id in the first argument. Exits if it is invalid. */
 int32_t node_given_id(const struct cli *cli);
 /* Fetches the brokers and their partitions. On failure, prints an error, sets

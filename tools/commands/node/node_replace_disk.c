@@ -1,16 +1,15 @@
-/* Lets a broker that lost its disk rejoin with an empty disk, by setting
- * REPLACE_KEY in its dynamic configuration. The cluster deletes the key when
- * the broker has rejoined, and gives the broker new replicas. */
+/* Lets a broker that lost its disk rejoin with an empty disk. The cluster then
+ * gives the broker new replicas. */
 #include "tools/commands/node/node_replace_disk.h"
 
 #include <stdio.h>
 
-#include "metadata/placement/replace_disk.h"
+#include "schema/replace_disk.h"
 #include "tools/cli/row.h"
 #include "tools/client/loop.h"
 #include "tools/client/request.h"
-#include "tools/commands/config/broker_config_set.h"
 #include "tools/commands/node/node_command.h"
+#include "tools/commands/node/node_impact.h"
 #include "tools/commands/partition/move_state.h"
 #include "tools/commands/partition/move_watch.h"
 #include "tools/query/nodes.h"
@@ -44,20 +43,6 @@ const char node_replace_disk_more[] =
     "  flotilla node replace-disk 2 --yes --wait 600\n";
 
 /* ---- what would be lost -------------------------------------------------- */
-static bool depends_on_broker(const struct nodes *nodes,
-                              const struct metadata_response_partition *p,
-                              int32_t id)
-{
-    int up = 0;
-    for (int k = 0; k < p->n_replica_nodes; k++) {
-        const struct node *n = nodes_find(nodes, p->replica_nodes[k]);
-        up += n != NULL && n->up && n->id != id;
-    }
-    return nodes_among(p->replica_nodes, p->n_replica_nodes, id) &&
-           (up <= p->n_replica_nodes / 2 || p->leader_id < 0 ||
-            p->n_isr_nodes <= p->n_replica_nodes / 2);
-}
-
 /* Counts a broker's replicas, even if it is no longer registered. */
 static int n_replicas(const struct nodes *nodes, int32_t id)
 {
@@ -71,30 +56,6 @@ static int n_replicas(const struct nodes *nodes, int32_t id)
         }
     }
     return n;
-}
-
-/* Partitions that have no majority without this broker. */
-static json_t *dependent_partitions(const struct nodes *nodes, int32_t id)
-{
-    const struct metadata_response *m = &nodes->metadata;
-    json_t *rows = json_array();
-    for (int t = 0; t < m->n_topics; t++) {
-        for (int i = 0; i < m->topics[t].n_partitions; i++) {
-            const struct metadata_response_partition *p =
-                &m->topics[t].partitions[i];
-            if (depends_on_broker(nodes, p, id)) {
-                json_array_append_new(
-                    rows,
-                    json_pack("{s:o, s:i, s:s}", "topic",
-                              output_wire(m->topics[t].name), "partition",
-                              (int)p->partition_index, "why",
-                              p->n_replica_nodes == 1
-                                  ? "its only replica was on this broker"
-                                  : "a majority of its replicas are down"));
-            }
-        }
-    }
-    return rows;
 }
 
 static void print_dependent(const struct cli *cli, json_t *rows)
@@ -120,7 +81,8 @@ static json_t *missing(const struct nodes *nodes, int32_t id)
     {
         const struct metadata_response_partition *p =
             partition_of_row(nodes, row);
-        if (p == NULL || !depends_on_broker(nodes, p, id)) {
+        if (p == NULL ||
+            node_impact_estimate_loss(nodes, p, id) == DISK_LOSS_NONE) {
             json_array_append(rows, row);
         }
     }
@@ -264,9 +226,24 @@ static int check(const struct cli *cli, const struct node *n,
     return EXIT_DONE;
 }
 
+static int request_replacement(const struct cli *cli, int32_t id)
+{
+    const struct replace_disk_request in = {
+        .broker_id = id,
+        .accept_data_loss = cli_has(cli, "lose-data"),
+        .validate_only = cli_has(cli, "dry-run")};
+    const struct client_request call = {
+        .cli = cli, .api = API_REPLACE_DISK, .patient = true};
+    struct replace_disk_response out;
+    int status = EXIT_DONE;
+    return client_change(&call, &in, NULL, &out, &status)
+               ? operation_status(cli, "The disk was not replaced",
+                                  out.error_code, out.error_message)
+               : status;
+}
+
 static int replace(struct cli *cli, const struct node *n, size_t n_lost)
 {
-    const struct broker_setting once = {REPLACE_KEY, "once"};
     if (!cli_confirmed(
             cli,
             "Permanently discard the old disk of broker %d, with %d replicas? "
@@ -274,7 +251,7 @@ static int replace(struct cli *cli, const struct node *n, size_t n_lost)
             (int)n->id, n->replicas, n_lost)) {
         return EXIT_REFUSED;
     }
-    int status = broker_set(cli, n->id, &once, 1);
+    int status = request_replacement(cli, n->id);
     return status == EXIT_DONE && !cli_has(cli, "no-wait") &&
                    !cli_has(cli, "dry-run")
                ? watch(cli, n->id)
@@ -298,7 +275,7 @@ int node_replace_disk_run(struct cli *cli)
         return node_unknown(cli, id);
     }
     n = n != NULL ? n : &gone;
-    json_t *rows = dependent_partitions(&nodes, id);
+    json_t *rows = node_impact_disk_loss(cli, &nodes, id);
     if (cli_has(cli, "dry-run")) {
         print_dependent(cli, rows);
     }

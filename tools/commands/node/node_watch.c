@@ -7,6 +7,7 @@
 #include "tools/client/loop.h"
 #include "tools/commands/partition/move_watch.h"
 #include "tools/commands/node/node_disks.h"
+#include "tools/commands/node/node_impact.h"
 #include "tools/commands/node/node_plan.h"
 #include "tools/cli/status_line.h"
 
@@ -145,8 +146,9 @@ static enum look poll_progress(struct watch *w)
         if (w->until != DRAIN_LEADERS) {
             node_disks_query(w->cli, &nodes);
         }
-        json_t *rows =
-            w->until == DRAIN_LEADERS ? json_array() : node_plan(&nodes, w->id);
+        json_t *rows = w->until == DRAIN_LEADERS
+                           ? json_array()
+                           : node_impact_moves(w->cli, &nodes, w->id);
         move_watch_poll(&w->moves, w->cli, &nodes, rows);
         show(w, rows);
         json_decref(rows);

@@ -3,14 +3,12 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "metadata/placement/force_recover.h"
-#include "schema/elect_leaders.h"
+#include "schema/salvage_replicas.h"
 #include "tools/cli/output.h"
 #include "tools/cli/row.h"
 #include "tools/client/loop.h"
 #include "tools/client/request.h"
 
-#define ELECT_VERSION 2
 #define POLL_MS 200
 /* How long to wait for a replica that has become usable to win an ordinary
  * election. */
@@ -67,27 +65,26 @@ static bool request_once(const struct cli *cli, json_t *row,
                          const json_t *replica, enum salvage_mode mode)
 {
     int32_t partition = (int)row_integer(row, "partition");
-    struct elect_leaders_request_topic_partition topic = {
-        .topic = wire_str_of(row_text(row, "topic")),
+    struct salvage_replicas_request_topic topic = {
+        .name = wire_str_of(row_text(row, "topic")),
         .partitions = &partition,
         .n_partitions = 1};
-    struct elect_leaders_request in = {
-        .election_type = (int8_t)(ELECT_SALVAGE + mode),
-        .topic_partitions = &topic,
-        .n_topic_partitions = 1};
-    struct elect_leaders_response out;
+    const struct salvage_replicas_request in = {
+        .mode = (int8_t)mode, .topics = &topic, .n_topics = 1};
+    struct salvage_replicas_response out;
     const struct client_request call = {.cli = cli,
                                         .address = row_text(replica, "address"),
-                                        .api = API_ELECT_LEADERS,
-                                        .version = ELECT_VERSION};
+                                        .api = API_SALVAGE_REPLICAS};
     bool again = false;
     json_object_del(row, "error");
     if (!client_request(&call, &in, NULL, &out)) {
         json_object_set_new(row, "error", output_text(client_why()));
-    } else if (out.n_replica_election_results == 1 &&
-               out.replica_election_results->n_partition_result == 1) {
-        const struct elect_leaders_response_partition_result *p =
-            out.replica_election_results->partition_result;
+    } else if (out.error_code != KAFKA_NONE) {
+        json_object_set_new(row, "error",
+                            json_string(kafka_error_name(out.error_code)));
+    } else if (out.n_topics == 1 && out.topics->n_partitions == 1) {
+        const struct salvage_replicas_response_partition *p =
+            out.topics->partitions;
         again = p->error_code == KAFKA_REQUEST_TIMED_OUT;
         if (p->error_code != KAFKA_NONE) {
             json_object_set_new(

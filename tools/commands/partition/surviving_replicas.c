@@ -4,16 +4,13 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "metadata/placement/force_recover.h"
 #include "partition/partition.h"
-#include "schema/describe_quorum.h"
+#include "schema/describe_replicas.h"
 #include "tools/cli/row.h"
 #include "tools/commands/partition/move_state.h"
 #include "tools/query/nodes.h"
 #include "tools/cli/output.h"
 #include "tools/client/request.h"
-
-#define QUORUM_VERSION 2
 
 static bool is_longer(const json_t *a, const json_t *b)
 {
@@ -49,36 +46,33 @@ static bool has_more(const json_t *a, const json_t *b)
 }
 
 static void add_replica(json_t *row, const struct node *node,
-                        const struct describe_quorum_response_partition *p)
+                        const struct describe_replicas_response_partition *p)
 {
     json_t *left = json_object_get(row, "left");
-    bool open = p->error_code == 0 && p->n_current_voters == 1;
-    bool has_condition = p->n_observers == 1 &&
-                         (uint32_t)p->observers->replica_id <= REPLICA_UNUSABLE;
+    bool open = p->error_code == 0;
+    bool has_condition = p->condition >= 0 && p->condition <= REPLICA_UNUSABLE;
     if (!open && !has_condition) {
         return; /* the broker has no replica */
     }
     json_t *one =
         !open ? json_pack("{s:i, s:n, s:n, s:n, s:n}", "node", (int)node->id,
                           "term", "end", "committed", "last_record")
-              : json_pack(
-                    "{s:i, s:i, s:I, s:I, s:o}", "node", (int)node->id, "term",
-                    (int)p->leader_epoch, "end",
-                    (json_int_t)p->current_voters->log_end_offset, "committed",
-                    (json_int_t)p->high_watermark, "last_record",
-                    output_time(p->current_voters->last_caught_up_timestamp));
+              : json_pack("{s:i, s:i, s:I, s:I, s:o}", "node", (int)node->id,
+                          "term", (int)p->last_term, "end",
+                          (json_int_t)p->log_end_offset, "committed",
+                          (json_int_t)p->high_watermark, "last_record",
+                          output_time(p->last_timestamp_ms));
     json_object_set_new(one, "address", output_text(node->address));
     json_object_set_new(one, "leads", json_boolean(p->leader_id == node->id));
     json_object_set_new(
         one, "problem",
-        p->error_message.n > 0 ? output_wire(p->error_message) : json_null());
+        p->problem.n > 0 ? output_wire(p->problem) : json_null());
     if (has_condition) {
         json_object_set_new(one, "condition",
-                            json_string(conditions[p->observers->replica_id]));
+                            json_string(conditions[p->condition]));
         json_object_set_new(one, "stranded_end",
-                            json_integer(p->observers->last_fetch_timestamp));
-        json_object_set_new(one, "bytes",
-                            json_integer(p->observers->log_end_offset));
+                            json_integer(p->stranded_end_offset));
+        json_object_set_new(one, "bytes", json_integer(p->stored_bytes));
     }
     if (p->leader_id >= 0) {
         json_object_set_new(row, "leader", json_integer(p->leader_id));
@@ -97,25 +91,20 @@ static bool query_broker(const struct cli *cli, const struct node *node,
 {
     struct arena arena = {0};
     size_t n = json_array_size(rows);
-    struct describe_quorum_request in;
-    struct describe_quorum_response out;
-    const struct client_request call = {.cli = cli,
-                                        .address = node->address,
-                                        .api = API_DESCRIBE_QUORUM,
-                                        .version = QUORUM_VERSION};
-    describe_quorum_request_init(&in);
+    struct describe_replicas_request in;
+    struct describe_replicas_response out;
+    const struct client_request call = {
+        .cli = cli, .address = node->address, .api = API_DESCRIBE_REPLICAS};
+    describe_replicas_request_init(&in);
     in.topics = arena_array(&arena, n, sizeof *in.topics);
     in.n_topics = (int32_t)n;
     for (size_t i = 0; i < n; i++) {
         const json_t *row = json_array_get(rows, i);
-        const char *topic = row_text(row, "topic");
-        in.topics[i].topic_name =
-            wire_str_of(arena_printf(&arena, "%c%s", RECOVER_ASKS, topic));
+        in.topics[i].name = wire_str_of(row_text(row, "topic"));
         in.topics[i].partitions =
             arena_array(&arena, 1, sizeof *in.topics[i].partitions);
         in.topics[i].n_partitions = 1;
-        in.topics[i].partitions->partition_index =
-            (int32_t)row_integer(row, "partition");
+        in.topics[i].partitions[0] = (int32_t)row_integer(row, "partition");
     }
     bool ok = client_request(&call, &in, &arena, &out);
     if (ok) {

@@ -6,9 +6,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "metadata/placement/balance.h"
 #include "metadata/placement/drain.h"
 #include "metadata/placement/replica_policy.h"
+#include "tools/commands/cluster/cluster_balance.h"
 #include "tools/commands/config/broker_config_set.h"
 #include "tools/client/client.h"
 #include "tools/commands/node/node_command.h"
@@ -184,17 +184,15 @@ int plan_limit_run(struct cli *cli)
     return change(cli, MOVE_LIMIT_KEY, limit == 0 ? NULL : value, sentence);
 }
 
-/* Deletes the plan's setting, so that it starts no more moves. */
+/* Ends the plan, so that it starts no more moves. */
 static int stop_plan(const struct cli *cli, const char *name)
 {
-    const struct broker_setting balance = {BALANCE_KEY, NULL};
-    const struct broker_setting drain = {DRAIN_KEY, NULL};
     const char *dash = strchr(name, '-');
     if (strcmp(name, "balance") == 0) {
-        return broker_set(cli, -1, &balance, 1);
+        return cluster_balance_request(cli, true);
     }
     return dash == NULL ? EXIT_DONE
-                        : broker_set(cli, atoi(dash + 1), &drain, 1);
+                        : node_set_drain(cli, atoi(dash + 1), DRAIN_NONE, 0);
 }
 
 int plan_cancel_run(struct cli *cli)

@@ -8,6 +8,7 @@
 #include "tools/client/loop.h"
 #include "tools/commands/partition/move_watch.h"
 #include "tools/commands/node/node_disks.h"
+#include "tools/commands/node/node_impact.h"
 #include "tools/commands/node/node_plan.h"
 #include "tools/commands/node/node_command.h"
 #include "tools/cli/output.h"
@@ -84,7 +85,8 @@ static json_t *with_moves(json_t *planned, json_t *moving)
     return out;
 }
 
-static void add_drains(json_t *plans, const struct nodes *nodes, json_t *moving)
+static void add_drains(const struct cli *cli, json_t *plans,
+                       const struct nodes *nodes, json_t *moving)
 {
     for (int i = 0; i < nodes->n; i++) {
         const struct node *n = &nodes->list[i];
@@ -95,7 +97,8 @@ static void add_drains(json_t *plans, const struct nodes *nodes, json_t *moving)
         snprintf(name, sizeof name, "%s-%d",
                  n->settings.drain == DRAIN_REMOVE ? "remove" : "drain",
                  (int)n->id);
-        add_plan(plans, name, with_moves(node_plan(nodes, n->id), moving));
+        add_plan(plans, name,
+                 with_moves(node_impact_moves(cli, nodes, n->id), moving));
     }
 }
 
@@ -216,7 +219,7 @@ static json_t *poll_plans(const struct cli *cli, struct move_watch *watch,
     json_t *plans = json_array(), *plan, *moving = json_copy(nodes.moves);
     (void)nodes_query_balancing(cli, client_timeout_ms(cli), &balancing);
     node_disks_query(cli, &nodes);
-    add_drains(plans, &nodes, moving);
+    add_drains(cli, plans, &nodes, moving);
     if (balancing) {
         /* Balancing waits for all moves, so its plan includes the moves that it
          * did not start. */

@@ -1,13 +1,13 @@
-/* Requests an adoption by setting TIER_ADOPT_KEY for the cluster. The
- * controller decides, and then deletes the key. */
+/* Requests an adoption with AdoptTier, and waits for the controller's decision.
+ */
 #include "tools/commands/tier/tier_adopt.h"
 
 #include <stdio.h>
 
 #include "metadata/tier/owner_keys.h"
+#include "schema/adopt_tier.h"
 #include "tools/client/loop.h"
 #include "tools/client/metadata.h"
-#include "tools/commands/config/broker_config_set.h"
 #include "tools/query/nodes.h"
 #include "tools/query/tier.h"
 
@@ -49,10 +49,10 @@ static int query_ownership(const struct cli *cli,
     }
     tier_overview_query(cli, cluster, client_attempt_ms(cli), &o);
     for (int b = 0; b < o.n_brokers; b++) {
-        const struct describe_log_dirs_response_tier *tier = o.brokers[b].tier;
+        const struct describe_tier_response *tier = o.brokers[b].tier;
         out->has_store = out->has_store || tier->store_url.n > 0;
         for (int i = 0; i < tier->n_generations; i++) {
-            const struct describe_log_dirs_response_generation *g =
+            const struct describe_tier_response_generation *g =
                 &tier->generations[i];
             if (uuid_equal(&g->cluster_id, &wanted->cluster) &&
                 uuid_equal(&g->generation_id, &wanted->id) &&
@@ -107,6 +107,26 @@ static int await_decision(const struct cli *cli, const char *name,
         name);
 }
 
+static int request_adoption(const struct cli *cli, const char *generation,
+                            bool discard_unused)
+{
+    const struct adopt_tier_request in = {
+        .generation = wire_str_of(generation),
+        .discard_unused = discard_unused,
+        .validate_only = cli_has(cli, "dry-run")};
+    const struct client_request call = {
+        .cli = cli, .api = API_ADOPT_TIER, .patient = true};
+    struct adopt_tier_response out;
+    int status = EXIT_DONE;
+    return client_change(&call, &in, NULL, &out, &status)
+               ? operation_status(cli,
+                                  discard_unused
+                                      ? "The unused objects were not discarded"
+                                      : "The generation was not adopted",
+                                  out.error_code, out.error_message)
+               : status;
+}
+
 int tier_adopt_run(struct cli *cli)
 {
     const char *name = cli_argument(cli, 0);
@@ -133,14 +153,12 @@ int tier_adopt_run(struct cli *cli)
             discards ? ", including records that it has not restored" : "")) {
         return EXIT_REFUSED;
     }
-    status =
-        broker_set(cli, -1, &(struct broker_setting){TIER_ADOPT_KEY, name}, 1);
+    status = request_adoption(cli, name, false);
     if (status == EXIT_DONE && !dry) {
         status = await_decision(cli, name, &generation);
     }
     if (status == EXIT_DONE && discards) {
-        status = broker_set(
-            cli, -1, &(struct broker_setting){TIER_DISCARD_KEY, name}, 1);
+        status = request_adoption(cli, name, true);
     }
     if (status == EXIT_DONE && json) {
         output_json_new(

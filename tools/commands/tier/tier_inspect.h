@@ -9,7 +9,7 @@ extern const char tier_verify_more[];
 int tier_status_run(struct cli *cli);
 int tier_verify_run(struct cli *cli);
 
-typedef struct describe_log_dirs_response_tiered_topic tiered_topic;
+typedef struct describe_tier_response_tiered_topic tiered_topic;
 
 /* The tiered topics that the arguments name, or all of them. */
 struct tier_selection {

@@ -71,8 +71,7 @@ static int note_hidden(const struct cli *cli,
                        const struct rd_kafka_metadata *before,
                        struct tier_selection *s)
 {
-    const struct describe_log_dirs_response_tier *all =
-        s->overview.brokers->tier;
+    const struct describe_tier_response *all = s->overview.brokers->tier;
     const struct rd_kafka_metadata *after = NULL;
     int status = EXIT_DONE, n = 0;
     for (int i = 0; i < all->n_topics; i++) {

@@ -5,7 +5,7 @@
 #include "tools/commands/cluster/health_warnings.h"
 #include "tools/commands/tier/tier_inspect.h"
 
-typedef struct describe_log_dirs_response_tiered_replica tiered_replica;
+typedef struct describe_tier_response_tiered_replica tiered_replica;
 
 const char tier_status_more[] =
     "Lists the tiered topics, or the partitions of the named topics. Sizes\n"
@@ -126,7 +126,7 @@ static json_t *generation_rows(const struct tier_overview *o)
     json_t *rows = json_array(), *seen = json_object();
     for (int b = 0; b < o->n_brokers; b++) {
         for (int i = 0; i < o->brokers[b].tier->n_generations; i++) {
-            const struct describe_log_dirs_response_generation *g =
+            const struct describe_tier_response_generation *g =
                 &o->brokers[b].tier->generations[i];
             char cluster[UUID_TEXT_SIZE], id[UUID_TEXT_SIZE];
             uuid_format(&g->cluster_id, cluster);

@@ -176,7 +176,7 @@ static void add_replicas(struct verification *v, const tiered_topic *reported,
                          struct cursor *cursors, int32_t n)
 {
     for (int i = 0; reported != NULL && i < reported->n_replicas; i++) {
-        const struct describe_log_dirs_response_tiered_replica *r =
+        const struct describe_tier_response_tiered_replica *r =
             &reported->replicas[i];
         if (r->is_leader && r->partition_index >= 0 && r->partition_index < n) {
             cursors[r->partition_index].reached = r->log_start_offset;

@@ -36,7 +36,7 @@ function StartDrain({ id }: { id: number }) {
     <FormDialog
       title={`Drain broker ${id}?`}
       action="Drain"
-      disabled={!work || (drain === "replicas" && work.drain_obstacles.length > 0)}
+      disabled={!work || (drain === "replicas" && work.obstacles.length > 0)}
       run={() => setDrain(id, drain, forMs).then(() => `Draining broker ${id}.`)}
     >
       <p>Other brokers take over while clients keep working.</p>
@@ -45,9 +45,9 @@ function StartDrain({ id }: { id: number }) {
         <Select label="Duration" options={DURATIONS} value={forMs} onChange={setForMs} />
       </div>
       <Facts
-        facts={{ Leaders: count(work?.drain_leaders), Replicas: count(work?.drain_replicas) }}
+        facts={{ Leaders: count(work?.leaders), Replicas: count(work?.replicas) }}
       />
-      {work?.drain_obstacles.map(obstacle)}
+      {work?.obstacles.map(obstacle)}
     </FormDialog>
   );
 }
@@ -87,11 +87,11 @@ export function DrainProgress({ id, drain }: { id: number; drain: string }) {
   if (!work) return null;
   return (
     <>
-      <Notice tone="info" title={`This broker is ${work.drain_left > 0 ? "draining" : "drained"}.`}>
-        It leads {plural(work.drain_leaders, "partition")} and has{" "}
-        {plural(work.drain_replicas, "replica")} of the topics that you may describe.
+      <Notice tone="info" title={`This broker is ${work.left > 0 ? "draining" : "drained"}.`}>
+        It leads {plural(work.leaders, "partition")} and has{" "}
+        {plural(work.replicas, "replica")} of the topics that you may describe.
       </Notice>
-      {work.drain_obstacles.map(obstacle)}
+      {work.obstacles.map(obstacle)}
     </>
   );
 }

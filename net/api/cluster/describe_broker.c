@@ -1,0 +1,77 @@
+/* The broker's id, wall clock and readiness, for `flotilla cluster health` and
+ * the console. */
+#include "net/api/cluster/describe_broker.h"
+
+#include "base/env/env_clock.h"
+#include "broker/health.h"
+#include "net/api/api.h"
+
+struct self_call {
+    struct api_metadata_step step;
+    describe_broker_done *done;
+    struct health health;
+};
+
+/* Runs on shard 0. */
+static void check_health(struct api_metadata_step *step, struct metadata *m)
+{
+    struct self_call *call = (struct self_call *)step;
+    (void)m;
+    broker_health(step->task.to->broker, &call->health);
+    api_metadata_done(&step->call);
+}
+
+static struct wire_str why_not_ready(const struct self_call *call)
+{
+    for (int i = 0; i < HEALTH_CHECKS; i++) {
+        const struct health_check *c = &call->health.checks[i];
+        if (!c->ok && health_decides_readiness((enum health_check_id)i)) {
+            return wire_str_of(
+                arena_printf(&call->step.rq->arena, "%s: %s", c->name, c->why));
+        }
+    }
+    return WIRE_STR("");
+}
+
+static void health_back(struct api_metadata_step *step)
+{
+    const struct self_call *call = (struct self_call *)step;
+    struct request *rq = step->rq;
+    const struct describe_broker_response out = {
+        .node_id = broker_node(rq->shard->broker),
+        .wall_clock_ms = env_machine_ms(rq->shard->env),
+        .not_ready_reason = why_not_ready(call),
+        .corrupt_replicas = call->health.corrupt_replicas,
+        .has_diverged_files = call->health.has_diverged_files};
+    call->done(rq, &out);
+}
+
+void describe_broker_begin(struct request *rq, describe_broker_done *done)
+{
+    struct describe_broker_response denied;
+    describe_broker_response_init(&denied);
+    denied.error_code = (int16_t)access_cluster(rq, ACCESS_DESCRIBE);
+    if (denied.error_code != KAFKA_NONE) {
+        done(rq, &denied);
+        return;
+    }
+    struct self_call *call = api_alloc(rq, 1, sizeof *call);
+    call->done = done;
+    call->step.then = check_health;
+    call->step.back = health_back;
+    api_metadata_begin(rq, &call->step);
+}
+
+static void send_response(struct request *rq,
+                          const struct describe_broker_response *out)
+{
+    request_respond(rq, &describe_broker_response_message, out);
+}
+
+void api_describe_broker(struct request *rq)
+{
+    struct describe_broker_request *in = api_alloc(rq, 1, sizeof *in);
+    if (request_decode(rq, &describe_broker_request_message, in)) {
+        describe_broker_begin(rq, send_response);
+    }
+}
