@@ -269,7 +269,8 @@ bool placement_is_counted(const struct placement_broker *brokers, int n_brokers,
     for (int k = 0; k < partition->n_replicas; k++) {
         int at = broker_at(brokers, n_brokers, partition->replicas[k].node);
         const struct placement_broker *b = at < 0 ? NULL : &brokers[at];
-        if (b != NULL && (b->replicas == 0 || b->topic_replicas == 0 ||
+        if (b != NULL &&
+            (b->replicas == 0 || b->topic_replicas == 0 ||
              (k == 0 && (b->leaders == 0 || b->topic_leaders == 0)))) {
             return false;
         }

@@ -2,14 +2,13 @@
 
 #include <stdio.h>
 
-#include "metadata/placement/force_recover.h"
+#include "schema/describe_broker.h"
 #include "tools/cli/interrupt.h"
 #include "tools/client/metadata.h"
 #include "tools/client/probe.h"
 
 #define REQUEST_MS 700
 #define TOTAL_MS 2000
-#define DESCRIBE_SELF_VERSION 2
 
 struct diagnosis {
     const struct cli *cli;
@@ -56,14 +55,12 @@ static bool list_is_current(const struct diagnosis *d)
 /* The id of the broker at this address, or -1 if it does not say. */
 static int32_t identify(const struct diagnosis *d, const char *address)
 {
-    int16_t error;
+    struct describe_broker_response out;
     struct client_request call = call_to(d, address);
-    call.version = DESCRIBE_SELF_VERSION;
-    const struct describe_quorum_response_partition *p =
-        client_quorum(call, DESCRIBE_SELF_TOPIC, NULL, &error);
-    return p != NULL && p->n_current_voters == 1 &&
-                   p->current_voters->last_fetch_timestamp >= 0
-               ? p->current_voters->replica_id
+    call.api = API_DESCRIBE_BROKER;
+    return client_request(&call, &(struct describe_broker_request){0}, NULL,
+                          &out)
+               ? out.node_id
                : -1;
 }
 

@@ -60,7 +60,8 @@ static void done(void *arg, const struct answer *answer)
     const struct incremental_alter_configs_response *pause = answer->response;
     d->asked = false;
     if (answer->fate == FATE_ANSWERED) {
-        int16_t e = d->request == DRAINS ? drain->error_code : pause->responses[0].error_code;
+        int16_t e = d->request == DRAINS ? drain->error_code
+                                         : pause->responses[0].error_code;
         /* A repeated undrain is rejected if the first attempt succeeded but its
          * response was lost: the broker is not registered yet, and has no
          * settings left. */
@@ -173,19 +174,25 @@ static void send_pause(struct drainer *d)
         .config_operation = resumes ? OP_DELETE : OP_SET,
         .value = resumes ? WIRE_NULL_STR : WIRE_STR("true")};
     struct incremental_alter_configs_request_resource resource = {
-        .resource_type = RESOURCE_BROKER, .resource_name = WIRE_STR(""), .configs = &config, .n_configs = 1};
-    const struct incremental_alter_configs_request q = {.resources = &resource, .n_resources = 1};
+        .resource_type = RESOURCE_BROKER,
+        .resource_name = WIRE_STR(""),
+        .configs = &config,
+        .n_configs = 1};
+    const struct incremental_alter_configs_request q = {.resources = &resource,
+                                                        .n_resources = 1};
     client_ask(&d->client, client_any_broker(&d->client),
                API_INCREMENTAL_ALTER_CONFIGS, &q, done, d);
 }
 
 static void send_request(struct drainer *d)
 {
-    const struct drain_broker_request q = {.broker_id = d->at + 1, .mode = wire_str_of(drain_name(d->want))};
+    const struct drain_broker_request q = {
+        .broker_id = d->at + 1, .mode = wire_str_of(drain_name(d->want))};
     d->asked = true;
     d->was_unknown = is_unknown(d);
     if (d->request == DRAINS) {
-        client_ask(&d->client, client_any_broker(&d->client), API_DRAIN_BROKER, &q, done, d);
+        client_ask(&d->client, client_any_broker(&d->client), API_DRAIN_BROKER,
+                   &q, done, d);
     } else {
         send_pause(d);
     }

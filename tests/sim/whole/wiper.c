@@ -58,8 +58,10 @@ static void replaced(void *arg, const struct answer *answer)
 
 static void replace(struct wiper *w)
 {
-    const struct replace_disk_request q = {.broker_id = __builtin_ctz(w->untold) + 1, .accept_data_loss = true};
-    client_ask(&w->client, client_any_broker(&w->client), API_REPLACE_DISK, &q, replaced, w);
+    const struct replace_disk_request q = {
+        .broker_id = __builtin_ctz(w->untold) + 1, .accept_data_loss = true};
+    client_ask(&w->client, client_any_broker(&w->client), API_REPLACE_DISK, &q,
+               replaced, w);
 }
 
 static void recovered(void *arg, const struct answer *answer)

@@ -17,7 +17,9 @@ static int n_seen;
 
 static void apply(struct buffer *b)
 {
-    ck_assert_int_eq(image_apply(image, (log_index){++version}, b->data, b->size, NULL, NULL), ERR_OK);
+    ck_assert_int_eq(image_apply(image, (log_index){++version}, b->data,
+                                 b->size, NULL, NULL),
+                     ERR_OK);
     buffer_free(b);
 }
 
@@ -30,7 +32,12 @@ static void setup(void)
     down = lagging = 0;
     record_batch_begin(&b);
     for (node_id node = 1; node <= N_BROKERS; node++) {
-        const struct image_broker broker = {.node = node, .directory = {{(uint8_t)node}}, .host = host, .port = 9092, .peer_address = peer, .live = true};
+        const struct image_broker broker = {.node = node,
+                                            .directory = {{(uint8_t)node}},
+                                            .host = host,
+                                            .port = 9092,
+                                            .peer_address = peer,
+                                            .live = true};
         record_put_broker(&b, &broker);
     }
     apply(&b);
@@ -49,12 +56,17 @@ static void create(char letter, int32_t n, int factor)
     char name[] = {letter, '\0'};
     struct buffer b = {0};
     for (int32_t i = 0; i < n; i++) {
-        partitions[i] = (struct image_partition){.leader = 1, .n_replicas = factor};
+        partitions[i] =
+            (struct image_partition){.leader = 1, .n_replicas = factor};
         for (int k = 0; k < factor; k++) {
-            partitions[i].replicas[k] = (struct group_replica){.node = k + 1, .id = (uint64_t)k + 1};
+            partitions[i].replicas[k] =
+                (struct group_replica){.node = k + 1, .id = (uint64_t)k + 1};
         }
     }
-    const struct image_topic topic = {.id = {{(uint8_t)letter}}, .name = name, .n_partitions = n, .partitions = partitions};
+    const struct image_topic topic = {.id = {{(uint8_t)letter}},
+                                      .name = name,
+                                      .n_partitions = n,
+                                      .partitions = partitions};
     record_batch_begin(&b);
     record_put_topic(&b, &topic);
     apply(&b);
@@ -66,13 +78,15 @@ static bool is_up(const void *arg, node_id node)
     return (down >> node & 1) == 0;
 }
 
-static node_id leader_of(const void *arg, const struct image_topic *topic, int32_t index)
+static node_id leader_of(const void *arg, const struct image_topic *topic,
+                         int32_t index)
 {
     node_id leader = topic->partitions[index].replicas[0].node;
     return is_up(arg, leader) ? leader : -1;
 }
 
-static bool is_in_sync(const void *arg, const struct partition_id *id, node_id leader, node_id replica)
+static bool is_in_sync(const void *arg, const struct partition_id *id,
+                       node_id leader, node_id replica)
 {
     (void)id, (void)leader;
     return is_up(arg, replica) && (lagging >> replica & 1) == 0;
@@ -90,7 +104,10 @@ static void visit(void *arg, const struct partition_impact *impact)
 static struct impact_walk walk_of(node_id node, bool plans_moves)
 {
     n_seen = 0;
-    return (struct impact_walk){.node = node, .visit = visit, .plans_moves = plans_moves, .arena = &arena};
+    return (struct impact_walk){.node = node,
+                                .visit = visit,
+                                .plans_moves = plans_moves,
+                                .arena = &arena};
 }
 
 static void run(struct impact_walk w)
@@ -159,13 +176,15 @@ START_TEST(test_impact__replicas_move_while_there_is_space)
     ck_assert_int_eq(n_seen, PARTITIONS_MAX);
     for (int i = 0; i < n_seen; i++) {
         ck_assert_int_eq(seen[i].index, i);
-        ck_assert_int_eq(seen[i].move_obstacle, i < 2 ? OBSTACLE_NONE : OBSTACLE_NO_SPACE);
+        ck_assert_int_eq(seen[i].move_obstacle,
+                         i < 2 ? OBSTACLE_NONE : OBSTACLE_NO_SPACE);
         ck_assert(placement_holds(&seen[i].to, 4) == (i < 2));
     }
 }
 END_TEST
 
-/* A topic appears before each of the steps in turn, and so misses some counts. */
+/* A topic appears before each of the steps in turn, and so misses some counts.
+ */
 START_TEST(test_impact__the_image_may_change_between_steps)
 {
     create('a', 1, 2);
@@ -191,7 +210,8 @@ int main(void)
     tcase_add_test(c, test_impact__a_disk_is_needed_without_a_majority_in_sync);
     tcase_add_test(c, test_impact__the_next_leader_is_in_sync);
     tcase_add_test(c, test_impact__replicas_move_while_there_is_space);
-    tcase_add_loop_test(c, test_impact__the_image_may_change_between_steps, 0, 5);
+    tcase_add_loop_test(c, test_impact__the_image_may_change_between_steps, 0,
+                        5);
     suite_add_tcase(s, c);
     SRunner *r = srunner_create(s);
     srunner_run_all(r, CK_NORMAL);
