@@ -72,7 +72,12 @@ test("a group that cannot be described may read the topic", async () => {
 test("the lag is incomplete if a broker fails, is late or runs an earlier release", async () => {
   const lags = { ...NO_LAGS, topics: [{ name: "t", lag: "7", partial: false }] };
   for (const second of [undefined, { lags: { ...NO_LAGS, complete: false } }, { lags: null }]) {
-    serve({ describe_cluster, api_versions, list_group_lags: () => lags, list_groups: () => second });
+    serve({
+      describe_cluster,
+      api_versions,
+      list_group_lags: () => lags,
+      list_groups: () => second,
+    });
     const { complete, topics } = await loadLags({ include_topics: true });
     assert.equal(complete, false);
     assert.deepEqual(topics.get("t"), { lag: 7, partial: true });

@@ -246,20 +246,19 @@ def test_previous_commands(build: str, port: int, old_nodes: tuple[int, ...], en
 
 
 @pytest.mark.slow
-def test_both_releases_preview_a_drain_alike(build: str, port: int) -> None:
-    """The previous commands compute the preview themselves."""
-    with running(build, port, ()) as cluster:
-        binaries = cluster.binary, previous_binary(build)
+def test_the_fallback_previews_a_drain_as_the_broker_does(build: str, port: int) -> None:
+    with running(build, port, (1, 3)) as cluster:
 
         def previews(command: str) -> list[Any]:
             found = []
-            for cluster.binary in binaries:
+            for cluster.entry in 1, 2:
                 rows = cluster.ask(command + " --dry-run")
                 found.append([[r[k] for k in ("topic", "partition", "from", "to")] for r in rows])
             return found
 
         for command in "node drain 2", "node drain 2 --data", "node remove 3":
             comes_to(lambda c=command: previews(c), lambda both: both[0] and both[0] == both[1])
+        assert "describe_broker_impact" in cluster.forms(2) - cluster.forms(1)
 
 
 @pytest.mark.slow

@@ -1,12 +1,13 @@
 """Flotilla's private APIs: who sees them, and what the broker rejects."""
 
 from collections.abc import Callable
+from typing import Any
 
 from members import Members
 from wire_client import APIS, WireClient
 
 FIRST_PRIVATE_KEY = 10000
-INVALID_REQUEST, POLICY_VIOLATION = 42, 44
+UNKNOWN_PARTITION, INVALID_REQUEST, POLICY_VIOLATION = 3, 42, 44
 SOFTWARE = {"client_software_name": "test", "client_software_version": "1"}
 
 
@@ -57,3 +58,41 @@ def test_invalid_requests_are_rejected(start_cluster: Callable[..., Members]) ->
     ]
     for api, fields in cases:
         assert wire.request(api, 0, **fields)["error_code"] == INVALID_REQUEST, (api, fields)
+
+
+def test_the_old_forms_agree_with_the_named_messages(start_cluster: Callable[..., Members]) -> None:
+    cluster = start_cluster(1)
+    wire = WireClient(cluster)
+    cluster.call("topic create t -p 1")
+    cluster.call("produce t", stdin=b"a\nb\n")
+
+    def quorum(name: str) -> list[dict[str, Any]]:
+        topic = {"topic_name": name, "partitions": [{}, {"partition_index": 1}]}
+        (found,) = wire.request("describe_quorum", 2, topics=[topic])["topics"]
+        assert found["topic_name"] == name
+        return found["partitions"]
+
+    (old,), broker = quorum("/"), wire.request("describe_broker", 0)
+    assert old["current_voters"][0]["replica_id"] == broker["node_id"] == 1
+    assert 0 < old["current_voters"][0]["last_fetch_timestamp"] <= broker["wall_clock_ms"]
+
+    topics = [{"name": "t", "partitions": [0, 1]}]
+    replica, unknown = wire.request("describe_replicas", 0, topics=topics)["topics"][0][
+        "partitions"
+    ]
+    old, old_unknown = quorum("/t")
+    assert old_unknown["error_code"] == unknown["error_code"] == UNKNOWN_PARTITION
+    assert old["current_voters"][0]["log_end_offset"] == replica["log_end_offset"] == 2
+    assert old["current_voters"][0]["last_caught_up_timestamp"] == replica["last_timestamp_ms"] > 0
+    assert old["observers"][0]["replica_id"] == replica["condition"] == 0
+
+    salvage = {"election_type": 100, "topic_partitions": [{"topic": "t", "partitions": [0, 1]}]}
+    (result,) = wire.request("elect_leaders", 2, **salvage)["replica_election_results"]
+    assert [p["error_code"] for p in result["partition_result"]] == [0, UNKNOWN_PARTITION]
+
+    impact = wire.request("describe_broker_impact", 0, broker_id=1)
+    for drain, obstacles in ("leaders", "leader_obstacles"), ("replicas", "replica_obstacles"):
+        old = wire.request(
+            "describe_cluster", 2, include_health=True, drain=drain, drain_broker_id=1
+        )
+        assert old["drain_obstacles"] == impact[obstacles] != []

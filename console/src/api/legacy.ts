@@ -13,7 +13,11 @@ const known = new Map<number, { keys: number[]; until: number }>();
 async function hasApi(broker: number, api: keyof typeof KEYS): Promise<boolean> {
   let entry = known.get(broker);
   if (!entry || entry.until < Date.now()) {
-    const response = await admin("api_versions", { ...SOFTWARE, include_private_apis: true }, broker);
+    const response = await admin(
+      "api_versions",
+      { ...SOFTWARE, include_private_apis: true },
+      broker,
+    );
     entry = { keys: response.private_apis.map((a) => a.api_key), until: Date.now() + REMEMBER_MS };
     known.set(broker, entry);
   }

@@ -111,7 +111,7 @@ export const useBrokers = () => useQuery(["brokers"], loadBrokers, 3000);
 /** Null if there is none. DescribeCluster never names a dedicated controller, so the quorum is asked. */
 async function loadController(): Promise<number | null | undefined> {
   const { error, topics } = await adminUnchecked("describe_quorum", {
-    topics: [{ ...SELF, topic_name: "__cluster_metadata" }],
+    topics: [{ topic_name: "__cluster_metadata", partitions: [{ partition_index: 0 }] }],
   });
   if (error === "CLUSTER_AUTHORIZATION_FAILED") return undefined;
   const leader = topics[0]?.partitions[0]?.leader_id ?? -1;

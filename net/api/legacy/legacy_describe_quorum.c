@@ -9,7 +9,9 @@ typedef struct describe_quorum_response_partition old_partition;
 
 static replica_state *one_state(struct request *rq, replica_state state)
 {
-    return arena_copy(&rq->arena, &state, sizeof state);
+    replica_state *copy = api_alloc(rq, 1, sizeof *copy);
+    *copy = state;
+    return copy;
 }
 
 static void broker_done(struct request *rq,
@@ -74,7 +76,6 @@ static old_partition old_replica(
 static void replicas_done(struct request *rq,
                           const struct describe_replicas_response *from)
 {
-    const struct describe_quorum_request *in = rq->handler_data;
     struct describe_quorum_response out = {
         .error_code = from->error_code,
         .error_message = WIRE_STR(""),
@@ -82,7 +83,9 @@ static void replicas_done(struct request *rq,
         .n_topics = from->n_topics};
     for (int t = 0; t < from->n_topics; t++) {
         struct describe_quorum_response_topic *to = &out.topics[t];
-        to->topic_name = in->topics[t].topic_name;
+        to->topic_name =
+            wire_str_of(arena_printf(&rq->arena, "%c%s", LEGACY_REPLICA_PREFIX,
+                                     api_cstr(rq, from->topics[t].name)));
         to->n_partitions = from->topics[t].n_partitions;
         to->partitions =
             api_alloc(rq, (size_t)to->n_partitions, sizeof *to->partitions);
@@ -117,7 +120,6 @@ static void describe_replicas(struct request *rq,
             to->partitions[p] = in->topics[t].partitions[p].partition_index;
         }
     }
-    rq->handler_data = arena_copy(&rq->arena, in, sizeof *in);
     describe_replicas_begin(rq, named, replicas_done);
 }
 

@@ -44,9 +44,7 @@ function StartDrain({ id }: { id: number }) {
         <Select label="Move" options={MODES} value={drain} onChange={setMode} />
         <Select label="Duration" options={DURATIONS} value={forMs} onChange={setForMs} />
       </div>
-      <Facts
-        facts={{ Leaders: count(work?.leaders), Replicas: count(work?.replicas) }}
-      />
+      <Facts facts={{ Leaders: count(work?.leaders), Replicas: count(work?.replicas) }} />
       {work?.obstacles.map(obstacle)}
     </FormDialog>
   );
@@ -88,8 +86,8 @@ export function DrainProgress({ id, drain }: { id: number; drain: string }) {
   return (
     <>
       <Notice tone="info" title={`This broker is ${work.left > 0 ? "draining" : "drained"}.`}>
-        It leads {plural(work.leaders, "partition")} and has{" "}
-        {plural(work.replicas, "replica")} of the topics that you may describe.
+        It leads {plural(work.leaders, "partition")} and has {plural(work.replicas, "replica")} of
+        the topics that you may describe.
       </Notice>
       {work.obstacles.map(obstacle)}
     </>
