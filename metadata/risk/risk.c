@@ -90,6 +90,15 @@ void risk_of_dead_letter_topic_deletion(struct risks *out, const char *group)
                           group));
 }
 
+void risk_of_disk_replacement(struct risks *out, const char *partitions)
+{
+    risk_add(out, RISK_RECORDS, "broker.disk.replace",
+             arena_printf(out->arena,
+                          "These partitions need the old disk, and can lose "
+                          "records without it: %s.",
+                          partitions));
+}
+
 void risk_of_schema_deletion(struct risks *out, bool permanent)
 {
     risk_add(out, RISK_ACCESS, NULL,

@@ -101,6 +101,8 @@ void risk_of_replication_factor(struct risks *out, int before, int after);
 /* For a share group with share.ordering=key. */
 void risk_of_new_partitions(struct risks *out, const char *group);
 void risk_of_redrive(struct risks *out, const char *group);
+/* `partitions` names those that need the old disk. */
+void risk_of_disk_replacement(struct risks *out, const char *partitions);
 void risk_of_schema_deletion(struct risks *out, bool permanent);
 /* `remaining` are the ACLs after the whole change. It is NULL if the brokers
  * are known to deny access to resources without ACLs. */

@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/buffer.h"
 #include "net/preview/preview_impl.h"
+#include "schema/adopt_tier.h"
 #include "schema/alter_configs.h"
 #include "schema/alter_partition_reassignments.h"
 #include "schema/alter_share_group_offsets.h"
@@ -14,6 +15,7 @@
 #include "schema/delete_topics.h"
 #include "schema/incremental_alter_configs.h"
 #include "schema/purge_topic.h"
+#include "schema/replace_disk.h"
 #include "schema/restore_topics.h"
 #include "schema/undelete_topic.h"
 
@@ -273,10 +275,34 @@ static void of_acls(struct builder *b, const void *request)
     }
 }
 
+/* Unless it accepts a loss, the request is rejected if there would be one. */
+static void of_disk(struct builder *b, const void *request)
+{
+    const struct replace_disk_request *in = request;
+    b->validates = in->validate_only;
+    if (in->accept_data_loss) {
+        begin_change(
+            b, PREVIEW_REPLACE_DISK,
+            wire_str_of(arena_printf(b->arena, "%d", (int)in->broker_id)));
+    }
+}
+
+static void of_adoption(struct builder *b, const void *request)
+{
+    const struct adopt_tier_request *in = request;
+    b->validates = in->validate_only;
+    begin_change(b, PREVIEW_ALTER_BROKER_CONFIG, WIRE_NULL_STR);
+    add_config(
+        b,
+        wire_str_of(in->discard_unused ? "tier.adopt.discard" : "tier.adopt"),
+        in->generation);
+}
+
 static const struct translation {
     int16_t api;
     void (*translate)(struct builder *b, const void *request);
 } translations[] = {
+    {API_ADOPT_TIER, of_adoption},
     {API_ALTER_CONFIGS, of_configs},
     {API_ALTER_PARTITION_REASSIGNMENTS, of_reassignments},
     {API_ALTER_SHARE_GROUP_OFFSETS, of_share_reset},
@@ -288,6 +314,7 @@ static const struct translation {
     {API_DELETE_TOPICS, of_topics},
     {API_INCREMENTAL_ALTER_CONFIGS, of_incremental_configs},
     {API_PURGE_TOPIC, of_purge},
+    {API_REPLACE_DISK, of_disk},
     {API_RESTORE_TOPICS, of_restore},
     {API_UNDELETE_TOPIC, of_undelete},
 };

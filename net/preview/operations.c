@@ -23,6 +23,10 @@ static const struct preview_operation_info operations[PREVIEW_UNKNOWN] = {
     [PREVIEW_ADD_ACL] = {"add-acl", ACL_CLUSTER, ACL_ALTER, false},
     [PREVIEW_REMOVE_ACL] = {"remove-acl", ACL_CLUSTER, ACL_ALTER, false},
     [PREVIEW_DELETE_SCHEMA] = {"delete-schema", 0, 0, false},
+    [PREVIEW_DRAIN_BROKER] = {"drain-broker", ACL_CLUSTER, ACL_ALTER_CONFIGS,
+                              false},
+    [PREVIEW_REPLACE_DISK] = {"replace-disk", ACL_CLUSTER, ACL_ALTER_CONFIGS,
+                              false},
 };
 
 const struct preview_operation_info *preview_operation_info(

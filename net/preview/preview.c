@@ -308,9 +308,11 @@ static void ask_for_cluster(struct preview *p)
 /* Settings come before queues, because they say whose jobs to count. Validation
  * is last, because it can wait for the controller until the time is up. */
 static const preview_step_fn stages[] = {
-    read_changes,           ask_for_cluster,        preview_check_settings,
-    preview_check_acls,     preview_check_redrives, preview_check_queues,
-    preview_check_replicas, preview_validate,       NULL};
+    read_changes,           ask_for_cluster,
+    preview_check_settings, preview_check_acls,
+    preview_check_redrives, preview_check_queues,
+    preview_check_replicas, preview_check_brokers,
+    preview_validate,       NULL};
 
 void preview_end_stage(struct preview *p)
 {

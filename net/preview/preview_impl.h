@@ -102,6 +102,7 @@ void preview_check_settings(struct preview *p);
 void preview_check_replicas(struct preview *p);
 void preview_check_redrives(struct preview *p);
 void preview_check_queues(struct preview *p);
+void preview_check_brokers(struct preview *p);
 void preview_check_acls(struct preview *p);
 
 /* Sets has_risky_key and changes_default. */

@@ -518,6 +518,10 @@ OWN_CASES = [
     ("describe_broker_impact", 0, "1", {"broker_id": 1}),
     ("drain_broker", 0, "1", {"broker_id": 1, "mode": "leaders", "validate_only": True}),
     ("replace_disk", 0, "1", {"broker_id": 1, "validate_only": True}),
+    (
+        *("preview_changes", 0, "acc-a"),
+        {"check_obstacles": True, "changes": [{"operation": "delete-topic", "name": "acc-a"}]},
+    ),
     ("balance_cluster", 0, "start", {"validate_only": True}),
     ("adopt_tier", 0, "no generation", {"generation": "x"}),
     ("free_tier", 0, "the candidates", {}),

@@ -27,6 +27,15 @@ static bool ask_broker(const struct cli *cli,
            out->error_code == KAFKA_NONE && out->n_results == in->n_changes;
 }
 
+/* A broker closes the connection on a private API that it lacks. */
+static bool lacks_api(const struct client_request *call)
+{
+    return call->api == API_LIST_DELETED_TOPICS
+               ? admin_broker_predates(call->cli, LEVEL_LINKS)
+               : call->api == API_DESCRIBE_BROKER_IMPACT &&
+                     broker_api_support(call) == API_IS_MISSING;
+}
+
 static void send_query(const struct cli *cli, struct preview *p,
                        const struct preview_query *q, int64_t left_ms)
 {
@@ -47,8 +56,7 @@ static void send_query(const struct cli *cli, struct preview *p,
         arena_alloc(&arena, codec_api_find(q->api)->response->body->size);
     if (left_ms <= 0) {
         preview_fail(p, KAFKA_REQUEST_TIMED_OUT);
-    } else if (q->api == API_LIST_DELETED_TOPICS &&
-               admin_broker_predates(cli, LEVEL_LINKS)) {
+    } else if (lacks_api(&call)) {
         preview_fail(p, KAFKA_UNSUPPORTED_VERSION);
     } else if (client_request(&call, q->request, &arena, out)) {
         preview_receive(p, out, &arena);

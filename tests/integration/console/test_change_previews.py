@@ -282,7 +282,7 @@ def test_a_new_name_or_policy_of_restored_records_is_reported(start_cluster, por
 
     [grants] = applied(cluster, "acls: []", "--prune acls --prefix pay")
     assert messages(cluster.ask("acl remove analyst read topic:pay")) == [grants]
-    await_audit(cluster, [escapes, f"User:analyst read topic:pay: {grants}"])
+    await_audit(cluster, [escapes, f"acl User:analyst read topic:pay: {grants}"])
 
 
 def test_deleting_a_schema_warns_of_producers_and_stored_records(cluster):
@@ -307,6 +307,14 @@ def test_allowing_an_empty_disk_by_a_setting_warns(cluster):
         "name": "2",
         "configs": [{"name": "broker.disk.replace", "value": "once"}],
     }
-    [message] = messages(preview(cluster, change))
-    assert "`flotilla node replace-disk` checks that first" in message
-    assert message in warned(cluster, "config set --node 2 broker.disk.replace=once --dry-run")
+    cluster.call("topic create pv.single -p 3 -r 1")
+    general, specific = messages(preview(cluster, change))
+    assert "`flotilla node replace-disk` checks that first" in general
+    assert "pv.single/" in specific
+    assert messages(preview(cluster, {"operation": "replace-disk", "name": "2"})) == [specific]
+    drain = {"operation": "drain-broker", "name": "2", "permanent": True}
+    cluster.topic("pv.three")
+    assert preview(cluster, drain, check_obstacles=True)["results"][0]["error"]
+    text = warned(cluster, "config set --node 2 broker.disk.replace=once --dry-run")
+    assert general in text and specific in text
+    cluster.call("topic delete pv.single pv.three --yes")

@@ -18,6 +18,7 @@
 #include "tools/commands/plan/plans.h"
 #include "tools/client/probe.h"
 #include "tools/cli/status_line.h"
+#include "tools/query/risks.h"
 
 #define LOOK_MS 500
 #define PROBE_MS 2000
@@ -244,6 +245,13 @@ static int request_replacement(const struct cli *cli, int32_t id)
 
 static int replace(struct cli *cli, const struct node *n, size_t n_lost)
 {
+    if (n_lost > 0) {
+        struct risk_preview preview = {0};
+        risks_add(&preview, PREVIEW_REPLACE_DISK,
+                  arena_printf(&preview.arena, "%d", (int)n->id));
+        risks_show(cli, &preview);
+        risks_free(&preview);
+    }
     if (!cli_confirmed(
             cli,
             "Permanently discard the old disk of broker %d, with %d replicas? "

@@ -10,6 +10,7 @@
 #include "tools/client/metadata.h"
 #include "tools/query/nodes.h"
 #include "tools/query/tier.h"
+#include "tools/query/risks.h"
 
 #define POLL_MS 250
 #define DEFAULT_WAIT_MS 600000
@@ -127,6 +128,21 @@ static int request_adoption(const struct cli *cli, const char *generation,
                : status;
 }
 
+static void show_risks(const struct cli *cli, const char *generation,
+                       bool discards)
+{
+    struct preview_changes_request_setting settings[] = {
+        {wire_str_of(TIER_ADOPT_KEY), wire_str_of(generation)},
+        {wire_str_of(TIER_DISCARD_KEY), wire_str_of(generation)}};
+    struct risk_preview preview = {0};
+    struct preview_changes_request_change *change =
+        risks_add(&preview, PREVIEW_ALTER_BROKER_CONFIG, "");
+    change->configs = settings;
+    change->n_configs = 1 + discards;
+    risks_show(cli, &preview);
+    risks_free(&preview);
+}
+
 int tier_adopt_run(struct cli *cli)
 {
     const char *name = cli_argument(cli, 0);
@@ -148,6 +164,7 @@ int tier_adopt_run(struct cli *cli)
             "The cluster has no object store: tier.url is not set.");
     }
     bool discards = cli_has(cli, "discard-unused");
+    show_risks(cli, name, discards);
     if (!cli_confirmed(
             cli, "Let this cluster delete objects in %s%s?", name,
             discards ? ", including records that it has not restored" : "")) {
