@@ -116,7 +116,7 @@ void produce_fail(struct partition_produce *req, enum kafka_error error,
     req->partition->activity.last_rejection = error;
     req->base_offset.v = -1;
     req->log_append_time_ms = -1;
-    req->log_start = req->partition->log_start;
+    req->log_start = req->partition->log.start;
     produce_done(req);
 }
 
@@ -143,7 +143,7 @@ static void produce_succeed(struct partition_produce *req)
     p->activity.batches++;
     p->activity.batches_ms += env_now_ms(p->env) - req->came_ms;
     req->error = KAFKA_NONE;
-    req->log_start = req->partition->log_start;
+    req->log_start = req->partition->log.start;
     produce_done(req);
 }
 
@@ -162,7 +162,7 @@ static void finish_upto(struct partition_link *list, log_index upto)
 
 void produce_finish_turn(struct partition *p)
 {
-    finish_upto(&p->produces.wait_commit, p->applied);
+    finish_upto(&p->produces.wait_commit, p->log.applied);
     if (p->group != NULL && !list_empty(&p->produces.wait_durable)) {
         finish_upto(&p->produces.wait_durable, group_durable_index(p->group));
     }
@@ -249,9 +249,10 @@ static void wait_for(struct partition_link *list, struct partition_produce *req)
 
 static void wait_for_entry(struct partition *p, struct partition_produce *req)
 {
-    ASSERT(req->index.v <= p->last.v); /* in the log, or it waits for ever */
+    ASSERT(req->index.v <=
+           p->log.last.v); /* in the log, or it waits for ever */
     if (req->acks == -1) {
-        if (req->index.v <= p->applied.v) {
+        if (req->index.v <= p->log.applied.v) {
             produce_succeed(req);
         } else {
             wait_for(&p->produces.wait_commit, req);
@@ -358,17 +359,17 @@ bool produce_may_append(struct partition *p, struct partition_produce *req)
 static void answer_duplicate(struct partition *p, struct partition_produce *req,
                              const struct producer_batch *original)
 {
-    uint32_t at = ring_find_offset(&p->ring, original->last_offset);
+    uint32_t at = ring_find_offset(&p->log.ring, original->last_offset);
     req->base_offset.v = original->last_offset.v - original->offset_delta;
     req->log_append_time_ms =
         p->config.timestamp_type == TIMESTAMP_APPEND ? original->timestamp : -1;
-    if (at == ring_count(&p->ring) ||
-        ring_at(&p->ring, at)->base_offset.v != req->base_offset.v) {
-        ASSERT(original->last_offset.v < p->high_watermark.v);
+    if (at == ring_count(&p->log.ring) ||
+        ring_at(&p->log.ring, at)->base_offset.v != req->base_offset.v) {
+        ASSERT(original->last_offset.v < p->log.high_watermark.v);
         produce_succeed(req);
         return;
     }
-    req->index.v = ring_index(&p->ring, at).v;
+    req->index.v = ring_index(&p->log.ring, at).v;
     wait_for_entry(p, req);
 }
 
@@ -446,7 +447,7 @@ static enum err propose(struct partition *p, struct partition_produce *req)
     size_t size = packed ? req->packed.size : req->size;
     int64_t append_time =
         p->config.timestamp_type == TIMESTAMP_APPEND ? env_wall_ms(p->env) : -1;
-    kafka_offset base = p->end;
+    kafka_offset base = p->log.end;
     raft_term_t term = group_role(p->group).term;
     batch_stamp(batch, size, base, (int32_t)term.v, append_time,
                 req->verdict.max_timestamp, header);
@@ -457,11 +458,11 @@ static enum err propose(struct partition *p, struct partition_produce *req)
     enum err status =
         group_propose(p->group, ENTRY_DATA, payload, 2, &req->index);
     if (status == ERR_OK) {
-        ASSERT(p->end.v > base.v);
-        ASSERT(p->last.v == req->index.v);
+        ASSERT(p->log.end.v > base.v);
+        ASSERT(p->log.last.v == req->index.v);
         req->base_offset = base;
         req->log_append_time_ms = append_time;
-        p->traffic.records_in += (uint64_t)(p->end.v - base.v);
+        p->traffic.records_in += (uint64_t)(p->log.end.v - base.v);
         p->traffic.bytes_in += size;
         validate_release(req); /* the log has a copy */
     }
@@ -496,7 +497,7 @@ static bool judge_marker(struct partition *p, struct partition_produce *req)
                   end->control.coordinator_epoch, end->bumps);
     if (error == KAFKA_DUPLICATE_SEQUENCE_NUMBER) {
         hold_marker(p, end->producer_id);
-        req->index = p->last;
+        req->index = p->log.last;
         wait_for_entry(p, req);
     } else if (error != KAFKA_NONE) {
         produce_fail(req, error, NULL);
@@ -509,7 +510,7 @@ static bool judge_marker(struct partition *p, struct partition_produce *req)
 static void lose_race(struct partition_produce *req)
 {
     req->error = KAFKA_OFFSET_OUT_OF_RANGE;
-    req->log_start = req->partition->log_start;
+    req->log_start = req->partition->log.start;
     produce_done(req);
 }
 
@@ -523,7 +524,7 @@ static bool append(struct partition *p, struct partition_produce *req)
     if (req->keeps && !produce_may_append(p, req)) {
         return true;
     }
-    if (req->expected_offset != NULL && *req->expected_offset != p->end.v) {
+    if (req->expected_offset != NULL && *req->expected_offset != p->log.end.v) {
         lose_race(req);
         return true;
     }
@@ -781,13 +782,14 @@ static void check_order(const struct partition *p,
 void produce_check(const struct partition *p)
 {
     bool closed = partition_is_closed(p);
-    ASSERT(IMPLIES(!list_empty(&p->produces.wait_commit),
-                   first_of(&p->produces.wait_commit)->index.v > p->applied.v));
+    ASSERT(IMPLIES(
+        !list_empty(&p->produces.wait_commit),
+        first_of(&p->produces.wait_commit)->index.v > p->log.applied.v));
     ASSERT(IMPLIES(
         !list_empty(&p->produces.wait_room) || hold_needs_room(&p->holds),
         p->produces.room != NULL));
     ASSERT(p->produces.room == NULL || p->produces.room->partition == p);
-    ASSERT(IMPLIES(!list_empty(&p->produces.done), p->turn_queued));
+    ASSERT(IMPLIES(!list_empty(&p->produces.done), p->turn.queued));
     ASSERT(IMPLIES(closed, p->produces.room == NULL));
     ASSERT(IMPLIES(closed, list_empty(&p->produces.wait_commit)));
     ASSERT(IMPLIES(closed, list_empty(&p->produces.wait_durable)));

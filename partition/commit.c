@@ -52,13 +52,14 @@ static void append_batch(struct partition *p, const struct group_entry *entry,
 {
     struct batch_header h;
     if (batch_header_read(entry->payload, entry->size, &h) != ERR_OK ||
-        batch_size(&h) != entry->size || h.base_offset.v != p->end.v ||
+        batch_size(&h) != entry->size || h.base_offset.v != p->log.end.v ||
         h.last_offset_delta < 0) {
         env_fatal(
             p->env,
             "%s: Raft entry %llu is not the record batch expected at offset "
             "%lld: this replica's log has diverged from the leader's",
-            p->name, (unsigned long long)entry->index.v, (long long)p->end.v);
+            p->name, (unsigned long long)entry->index.v,
+            (long long)p->log.end.v);
     }
     struct control_batch control = control_of(p, entry, &h);
     e->last_delta = h.last_offset_delta;
@@ -67,8 +68,8 @@ static void append_batch(struct partition *p, const struct group_entry *entry,
     e->producer_epoch = h.producer_epoch;
     e->base_sequence = h.base_sequence;
     e->attributes = h.attributes;
-    p->end.v += (int64_t)h.last_offset_delta + 1;
-    p->end_bytes += entry->size;
+    p->log.end.v += (int64_t)h.last_offset_delta + 1;
+    p->log.end_bytes += entry->size;
     producers_append(p->producers, &h, &control);
     if (control.type != CONTROL_NONE) {
         hold_marker(p, h.producer_id);
@@ -81,19 +82,19 @@ static void append_batch(struct partition *p, const struct group_entry *entry,
 static void on_appended(void *sm, const struct group_entry *entry)
 {
     struct partition *p = sm;
-    ASSERT(entry->index.v == p->last.v + 1);
-    struct log_entry *e = ring_push(&p->ring, entry->index);
+    ASSERT(entry->index.v == p->log.last.v + 1);
+    struct log_entry *e = ring_push(&p->log.ring, entry->index);
     *e = (struct log_entry){
         .term = entry->term,
         .type = entry->type,
         .size = entry->size,
         .crc = entry->crc,
-        .base_offset = p->end,
+        .base_offset = p->log.end,
         .last_delta = -1,
         .max_timestamp = -1,
-        .bytes = p->end_bytes,
+        .bytes = p->log.end_bytes,
     };
-    p->last = entry->index;
+    p->log.last = entry->index;
     mirror_appended(p, entry); /* and the leader epochs */
     if (entry->type == ENTRY_DATA) {
         append_batch(p, entry, e);
@@ -107,9 +108,10 @@ static void on_appended(void *sm, const struct group_entry *entry)
 void producers_rebuild(struct partition *p)
 {
     producers_truncate(p->producers);
-    for (uint32_t i = 0; i < ring_count(&p->ring); i++) {
-        const struct log_entry *e = ring_at(&p->ring, i);
-        if (e->type == ENTRY_DATA && ring_index(&p->ring, i).v > p->applied.v) {
+    for (uint32_t i = 0; i < ring_count(&p->log.ring); i++) {
+        const struct log_entry *e = ring_at(&p->log.ring, i);
+        if (e->type == ENTRY_DATA &&
+            ring_index(&p->log.ring, i).v > p->log.applied.v) {
             struct batch_header h;
             struct group_entry view = ring_view(p, i);
             struct control_batch control = header_of(p, e, &view, &h);
@@ -121,20 +123,21 @@ void producers_rebuild(struct partition *p)
 static void on_truncated(void *sm, log_index first)
 {
     struct partition *p = sm;
-    if (first.v > p->last.v) {
+    if (first.v > p->log.last.v) {
         return;
     }
-    ASSERT(first.v > p->applied.v);
-    while (ring_count(&p->ring) > 0 && p->last.v >= first.v) {
-        const struct log_entry *e = ring_at(&p->ring, ring_count(&p->ring) - 1);
-        p->end = e->base_offset;
-        p->end_bytes = e->bytes;
-        ring_pop_back(&p->ring);
-        p->last.v--;
+    ASSERT(first.v > p->log.applied.v);
+    while (ring_count(&p->log.ring) > 0 && p->log.last.v >= first.v) {
+        const struct log_entry *e =
+            ring_at(&p->log.ring, ring_count(&p->log.ring) - 1);
+        p->log.end = e->base_offset;
+        p->log.end_bytes = e->bytes;
+        ring_pop_back(&p->log.ring);
+        p->log.last.v--;
     }
-    ASSERT(p->last.v == first.v - 1);
+    ASSERT(p->log.last.v == first.v - 1);
     bypass_truncated(p, first);
-    epochs_truncate(&p->epochs, first);
+    epochs_truncate(&p->log.epochs, first);
     mirror_truncated(p);
     producers_rebuild(p);
     produce_truncated(p, first);
@@ -144,14 +147,14 @@ static void on_truncated(void *sm, log_index first)
 static void apply_batch(struct partition *p, const struct group_entry *entry)
 {
     struct batch_header h;
-    uint32_t at = ring_find(&p->ring, entry->index);
-    ASSERT(at < ring_count(&p->ring)); /* not settled: in memory */
+    uint32_t at = ring_find(&p->log.ring, entry->index);
+    ASSERT(at < ring_count(&p->log.ring)); /* not settled: in memory */
     struct control_batch control =
-        header_of(p, ring_at(&p->ring, at), entry, &h);
-    ASSERT(h.base_offset.v == p->high_watermark.v);
-    p->high_watermark.v = batch_last_offset(&h).v + 1;
-    p->applied_bytes += entry->size;
-    ASSERT(p->applied_bytes <= p->end_bytes);
+        header_of(p, ring_at(&p->log.ring, at), entry, &h);
+    ASSERT(h.base_offset.v == p->log.high_watermark.v);
+    p->log.high_watermark.v = batch_last_offset(&h).v + 1;
+    p->log.applied_bytes += entry->size;
+    ASSERT(p->log.applied_bytes <= p->log.end_bytes);
     kafka_offset began =
         producers_apply(p->producers, &h, &control, env_now_ms(p->env));
     if (control.type == CONTROL_ABORT && began.v >= 0) {
@@ -167,8 +170,8 @@ static void apply_batch(struct partition *p, const struct group_entry *entry)
 static void on_applied(void *sm, const struct group_entry *entry)
 {
     struct partition *p = sm;
-    ASSERT(entry->index.v == p->applied.v + 1);
-    p->applied = entry->index;
+    ASSERT(entry->index.v == p->log.applied.v + 1);
+    p->log.applied = entry->index;
     mirror_applied(p, entry);
     switch (entry->type) {
         case ENTRY_DATA:
@@ -182,8 +185,8 @@ static void on_applied(void *sm, const struct group_entry *entry)
         case ENTRY_CONFIG:
             break;
     }
-    ASSERT(p->log_start.v <= p->high_watermark.v);
-    ASSERT(p->high_watermark.v <= p->end.v);
+    ASSERT(p->log.start.v <= p->log.high_watermark.v);
+    ASSERT(p->log.high_watermark.v <= p->log.end.v);
     partition_turn_later(p);
 }
 
@@ -199,14 +202,15 @@ static void on_durable(void *sm, log_index upto)
 static void on_evicted(void *sm, log_index upto)
 {
     struct partition *p = sm;
-    ASSERT(upto.v <= p->applied.v);
-    while (ring_count(&p->ring) > 0 && ring_index(&p->ring, 0).v <= upto.v) {
-        ring_pop_front(&p->ring);
+    ASSERT(upto.v <= p->log.applied.v);
+    while (ring_count(&p->log.ring) > 0 &&
+           ring_index(&p->log.ring, 0).v <= upto.v) {
+        ring_pop_front(&p->log.ring);
     }
     if (!aborted_is_empty(&p->aborted)) {
-        aborted_forget(&p->aborted, ring_count(&p->ring) > 0
-                                        ? ring_at(&p->ring, 0)->base_offset
-                                        : p->high_watermark);
+        aborted_forget(&p->aborted, ring_count(&p->log.ring) > 0
+                                        ? ring_at(&p->log.ring, 0)->base_offset
+                                        : p->log.high_watermark);
     }
 }
 
@@ -245,23 +249,23 @@ void partition_leaderless(struct env_timer *timer)
 static void on_role_changed(void *sm, const struct group_role *role)
 {
     struct partition *p = sm;
-    ASSERT(role->term.v >= p->led_term.v);
+    ASSERT(role->term.v >= p->leadership.led_term.v);
     ASSERT(IMPLIES(role->is_leader, role->leader >= 0));
     ASSERT(IMPLIES(role->ready, role->is_leader));
-    if (role->leader >= 0 && (int64_t)role->term.v > p->leader_epoch) {
-        p->leader_epoch = (int32_t)role->term.v;
+    if (role->leader >= 0 && (int64_t)role->term.v > p->leadership.epoch) {
+        p->leadership.epoch = (int32_t)role->term.v;
     }
     if (!role->is_leader && role->leader < 0) {
         /* The answer can soon name who leads now, which saves the client
          * asking (and waiting between its questions). */
-        if (!env_timer_running(&p->leaderless)) {
-            env_timer_start(&p->leaderless, LEADERLESS_MS);
+        if (!env_timer_running(&p->leadership.leaderless)) {
+            env_timer_start(&p->leadership.leaderless, LEADERLESS_MS);
         }
-    } else if (!role->is_leader || role->term.v != p->led_term.v) {
-        env_timer_stop(&p->leaderless);
+    } else if (!role->is_leader || role->term.v != p->leadership.led_term.v) {
+        env_timer_stop(&p->leadership.leaderless);
         partition_fail_waiting(p, KAFKA_NOT_LEADER_OR_FOLLOWER);
     }
-    p->led_term = role->is_leader ? role->term : (raft_term_t){0};
+    p->leadership.led_term = role->is_leader ? role->term : (raft_term_t){0};
     waiters_signal(&p->waiters);
     partition_turn_later(p);
     if (p->ops.role_changed != NULL) {
@@ -278,7 +282,7 @@ static void on_closed(void *sm)
         p->life == PARTITION_DELETING ? PARTITION_REMOVING : PARTITION_CLOSED;
     produce_closed(p);
     waiters_signal(&p->waiters);
-    env_timer_stop(&p->leaderless);
+    env_timer_stop(&p->leadership.leaderless);
     partition_fail_waiting(p, KAFKA_NOT_LEADER_OR_FOLLOWER);
     files_closed(p);
     partition_stop_jobs(p);

@@ -60,7 +60,7 @@ static void aheads_give_up(struct partition_shard *shard);
 
 static bool is_tiered(const struct partition *p, kafka_offset offset)
 {
-    return offset.v >= p->log_start.v && offset.v < tier_intact_start(p).v;
+    return offset.v >= p->log.start.v && offset.v < tier_intact_start(p).v;
 }
 
 /* Whether a read holds memory, which it will soon release. Tables of keys can
@@ -77,13 +77,13 @@ static uint32_t memory_find(const struct partition *p, kafka_offset offset)
 {
     if (offset.v < segments_compacted(&p->segments).v ||
         offset.v < partition_tier_list(p)->attach_end.v) {
-        return ring_count(&p->ring);
+        return ring_count(&p->log.ring);
     }
-    uint32_t at = ring_find_offset(&p->ring, offset);
-    return at < ring_count(&p->ring) &&
-                   ring_at(&p->ring, at)->base_offset.v <= offset.v
+    uint32_t at = ring_find_offset(&p->log.ring, offset);
+    return at < ring_count(&p->log.ring) &&
+                   ring_at(&p->log.ring, at)->base_offset.v <= offset.v
                ? at
-               : ring_count(&p->ring);
+               : ring_count(&p->log.ring);
 }
 
 /* How many entries from place `from` on belong to the answer. */
@@ -91,12 +91,13 @@ static uint32_t memory_extent(const struct partition *p,
                               const struct partition_fetch *req, uint32_t from,
                               uint32_t *batches)
 {
-    ASSERT(from < ring_count(&p->ring));
+    ASSERT(from < ring_count(&p->log.ring));
     int64_t limit = partition_limit(p, req->isolation).v, bytes = 0;
     uint32_t at = from;
     *batches = 0;
-    for (; at < ring_count(&p->ring) && *batches < LIMIT_FETCH_BATCHES; at++) {
-        const struct log_entry *e = ring_at(&p->ring, at);
+    for (; at < ring_count(&p->log.ring) && *batches < LIMIT_FETCH_BATCHES;
+         at++) {
+        const struct log_entry *e = ring_at(&p->log.ring, at);
         if (e->type != ENTRY_DATA) {
             continue;
         }
@@ -146,12 +147,12 @@ static bool pin_chunk(struct fetch_pins *pins, struct log_chunk *chunk)
 static void fetch_copies(struct partition *p, struct partition_fetch *req,
                          uint32_t from, uint32_t end)
 {
-    ASSERT(from < end && end <= ring_count(&p->ring));
+    ASSERT(from < end && end <= ring_count(&p->log.ring));
     struct partition_shard *shard = p->shard;
     size_t size = 0;
     uint32_t at = from;
     for (; at < end; at++) {
-        const struct log_entry *e = ring_at(&p->ring, at);
+        const struct log_entry *e = ring_at(&p->log.ring, at);
         size_t more = e->type == ENTRY_DATA ? e->size : 0;
         if (size > 0 && size + more > LIMIT_FETCH_READ_SHORT) {
             break;
@@ -204,10 +205,10 @@ static void memory_aborted(struct partition *p, struct partition_fetch *req,
         req->pins == NULL) {
         return;
     }
-    kafka_offset upto = end < ring_count(&p->ring)
-                            ? ring_at(&p->ring, end)->base_offset
-                            : p->end;
-    aborted_find(&p->aborted, ring_at(&p->ring, from)->base_offset, upto,
+    kafka_offset upto = end < ring_count(&p->log.ring)
+                            ? ring_at(&p->log.ring, end)->base_offset
+                            : p->log.end;
+    aborted_find(&p->aborted, ring_at(&p->log.ring, from)->base_offset, upto,
                  &req->pins->aborted);
     aborted_sort(&req->pins->aborted);
     tell_aborted(req);
@@ -222,7 +223,7 @@ static void fetch_memory(struct partition *p, struct partition_fetch *req,
     }
     struct fetch_pins *pins = pins_new(p->shard, n);
     for (uint32_t at = from; at < end; at++) {
-        const struct log_entry *e = ring_at(&p->ring, at);
+        const struct log_entry *e = ring_at(&p->log.ring, at);
         if (e->type == ENTRY_DATA) {
             struct group_entry view = ring_view(p, at);
             if (!pin_chunk(pins, view.chunk)) {
@@ -248,9 +249,9 @@ static void fetch_memory(struct partition *p, struct partition_fetch *req,
 static void fetch_describe(const struct partition *p,
                            struct partition_fetch *req)
 {
-    req->high_watermark = p->high_watermark;
+    req->high_watermark = p->log.high_watermark;
     req->last_stable = partition_last_stable(p);
-    req->log_start = p->log_start;
+    req->log_start = p->log.start;
 }
 
 static void fetch_refuse(struct partition_fetch *req, enum kafka_error error)
@@ -352,7 +353,7 @@ static void read_answer(struct fetch_read *r)
     struct partition *p = r->partition;
     read_fit(r);
     fetch_describe(p, r->req);
-    if (partition_is_closed(p) || r->io.offset.v < p->log_start.v) {
+    if (partition_is_closed(p) || r->io.offset.v < p->log.start.v) {
         /* Given up or removed while it was read. */
         read_drop(r);
         fetch_refuse(r->req, partition_is_closed(p)
@@ -446,7 +447,7 @@ static void aborted_done(struct aborted_search *s)
     tell_aborted(req);
     if (partition_is_closed(p)) {
         error = KAFKA_NOT_LEADER_OR_FOLLOWER;
-    } else if (r->io.offset.v < p->log_start.v) {
+    } else if (r->io.offset.v < p->log.start.v) {
         error = KAFKA_OFFSET_OUT_OF_RANGE; /* and so may be what was found */
     } else if (s->status != ERR_OK && !read_went_cold(r)) {
         error = KAFKA_KAFKA_STORAGE_ERROR;
@@ -595,7 +596,7 @@ static void ahead_begin(const struct fetch_read *r)
         shard->fetch.read_bytes + max > shard->options.read_bytes_max / 2 ||
         r->io.end.v < tier_intact_start(p).v ||
         r->io.end.v >= flush_state(&p->flush)->next.v ||
-        memory_find(p, r->io.end) < ring_count(&p->ring)) {
+        memory_find(p, r->io.end) < ring_count(&p->log.ring)) {
         return;
     }
     struct fetch_read *a = mem_zalloc(sizeof *a);
@@ -690,7 +691,7 @@ static void fetch_nothing_left(struct partition *p, struct partition_fetch *req,
     pins->memory = mem_alloc(BATCH_HEADER_SIZE);
     pins->budget = BATCH_HEADER_SIZE;
     p->shard->fetch.read_bytes += pins->budget;
-    batch_write_empty(last, 0, epochs_at(&p->epochs, last), pins->memory);
+    batch_write_empty(last, 0, epochs_at(&p->log.epochs, last), pins->memory);
     pins->iov[0] = (struct iovec){pins->memory, BATCH_HEADER_SIZE};
     req->pins = pins;
     req->iov = pins->iov;
@@ -710,7 +711,7 @@ static bool read_behind_gap(struct fetch_read *r)
     if (r->tiered && r->io.offset.v < limit.v) {
         limit = r->io.offset; /* the next chunk may be cold */
     }
-    if (r->io.offset.v < limit.v && at == ring_count(&p->ring) &&
+    if (r->io.offset.v < limit.v && at == ring_count(&p->log.ring) &&
         r->io.offset.v < flush_state(&p->flush)->next.v) {
         read_segment(r);
         return true;
@@ -719,7 +720,7 @@ static bool read_behind_gap(struct fetch_read *r)
     fetch_describe(p, req);
     if (r->io.offset.v >= limit.v) {
         fetch_nothing_left(p, req, limit);
-    } else if (at < ring_count(&p->ring)) {
+    } else if (at < ring_count(&p->log.ring)) {
         fetch_memory(p, req, at);
     }
     return false;
@@ -744,7 +745,7 @@ static void read_done(struct source_read *io)
     struct partition *p = r->partition;
     struct partition_fetch *req = r->req;
     bool gap = r->io.status == ERR_NOT_FOUND && !partition_is_closed(p) &&
-               r->io.offset.v >= p->log_start.v && !read_went_cold(r);
+               r->io.offset.v >= p->log.start.v && !read_went_cold(r);
     r->held = r->io.size;
     if (r->state == READ_ABANDONED) {
         aborted_free(&r->io.aborted);
@@ -961,7 +962,7 @@ static bool check_divergence(const struct partition *p,
 /* Has the client read what is not in this log? */
 static bool is_ahead(const struct partition *p, struct partition_fetch *req)
 {
-    return !check_divergence(p, req) || req->offset.v > p->end.v;
+    return !check_divergence(p, req) || req->offset.v > p->log.end.v;
 }
 
 static enum kafka_error fetch_check(const struct partition *p,
@@ -977,7 +978,7 @@ static enum kafka_error fetch_check(const struct partition *p,
         (!role.is_leader && !req->from_follower_ok)) {
         return KAFKA_NOT_LEADER_OR_FOLLOWER;
     }
-    if (req->offset.v < p->log_start.v) {
+    if (req->offset.v < p->log.start.v) {
         return KAFKA_OFFSET_OUT_OF_RANGE;
     }
     if (partition_is_attaching(p)) {
@@ -1035,7 +1036,7 @@ bool partition_fetch(struct partition *p, struct partition_fetch *req)
     fetch_describe(p, req);
     req->error = fetch_check(p, req);
     if (req->error == KAFKA_OFFSET_OUT_OF_RANGE &&
-        req->offset.v >= p->log_start.v) {
+        req->offset.v >= p->log.start.v) {
         confirm_end(p, req);
         return false;
     }
@@ -1050,7 +1051,7 @@ bool partition_fetch(struct partition *p, struct partition_fetch *req)
         return true;
     }
     uint32_t at = memory_find(p, req->offset);
-    if (at < ring_count(&p->ring)) {
+    if (at < ring_count(&p->log.ring)) {
         fetch_memory(p, req, at);
         count_fetched(p, req, fetched_end(req));
         return true;
@@ -1114,19 +1115,20 @@ int64_t partition_available(const struct partition *p, kafka_offset offset,
                             int8_t isolation, int64_t max)
 {
     kafka_offset limit = partition_limit(p, isolation);
-    if (offset.v >= limit.v || offset.v < p->log_start.v) {
+    if (offset.v >= limit.v || offset.v < p->log.start.v) {
         return 0;
     }
     uint32_t at = memory_find(p, offset);
-    if (at == ring_count(&p->ring)) {
+    if (at == ring_count(&p->log.ring)) {
         return max; /* in files: certainly enough to be worth an answer */
     }
-    uint32_t end = limit.v < p->high_watermark.v
-                       ? ring_find_offset(&p->ring, limit)
-                       : ring_count(&p->ring);
-    uint64_t upto = end < ring_count(&p->ring) ? ring_at(&p->ring, end)->bytes
-                                               : p->applied_bytes;
-    int64_t bytes = (int64_t)(upto - ring_at(&p->ring, at)->bytes);
+    uint32_t end = limit.v < p->log.high_watermark.v
+                       ? ring_find_offset(&p->log.ring, limit)
+                       : ring_count(&p->log.ring);
+    uint64_t upto = end < ring_count(&p->log.ring)
+                        ? ring_at(&p->log.ring, end)->bytes
+                        : p->log.applied_bytes;
+    int64_t bytes = (int64_t)(upto - ring_at(&p->log.ring, at)->bytes);
     ASSERT(bytes >= 0);
     return bytes < max ? bytes : max;
 }

@@ -71,7 +71,7 @@ static void answer_offset(struct partition_list_offset *req,
     const struct partition *p = req->partition;
     req->found_timestamp = -1;
     req->offset = offset;
-    req->leader_epoch = epochs_at(&p->epochs, offset);
+    req->leader_epoch = epochs_at(&p->log.epochs, offset);
     answer(req, KAFKA_NONE);
 }
 
@@ -90,7 +90,7 @@ void list_offset_init(struct partition *p)
 
 void list_offset_check(const struct partition *p)
 {
-    ASSERT(IMPLIES(!list_empty(&p->list_offsets.done), p->turn_queued));
+    ASSERT(IMPLIES(!list_empty(&p->list_offsets.done), p->turn.queued));
 }
 
 void list_offset_turn(struct partition *p)
@@ -239,9 +239,9 @@ static bool search_memory(struct partition_list_offset *req)
     struct partition *p = req->partition;
     struct offset_search *s = req->search;
     int64_t limit = partition_limit(p, req->isolation).v;
-    for (uint32_t i = ring_find_offset(&p->ring, s->from);
-         i < ring_count(&p->ring); i++) {
-        const struct log_entry *e = ring_at(&p->ring, i);
+    for (uint32_t i = ring_find_offset(&p->log.ring, s->from);
+         i < ring_count(&p->log.ring); i++) {
+        const struct log_entry *e = ring_at(&p->log.ring, i);
         if (e->type != ENTRY_DATA || e->max_timestamp < s->timestamp) {
             continue;
         }
@@ -300,7 +300,7 @@ static bool search_gaps(struct partition_list_offset *req, bool found);
 static bool search_from(struct partition_list_offset *req, kafka_offset from)
 {
     const struct partition *p = req->partition;
-    req->search->from = from.v > p->log_start.v ? from : p->log_start;
+    req->search->from = from.v > p->log.start.v ? from : p->log.start;
     return search_tier(req) || search_files(req) || search_memory(req) ||
            search_gaps(req, false);
 }
@@ -308,8 +308,8 @@ static bool search_from(struct partition_list_offset *req, kafka_offset from)
 /* Begins the search for the current timestamp. */
 static bool search_all(struct partition_list_offset *req)
 {
-    req->search->tier_searched = req->partition->log_start;
-    return search_from(req, req->partition->log_start);
+    req->search->tier_searched = req->partition->log.start;
+    return search_from(req, req->partition->log.start);
 }
 
 static void search_abandon(struct read_waiter *wait, enum kafka_error error)
@@ -416,7 +416,7 @@ static bool search_gaps(struct partition_list_offset *req, bool found)
     int64_t result = found ? s->offset.v : INT64_MAX, end = 0;
     s->found = found;
     s->from =
-        s->tier_searched.v > p->log_start.v ? s->tier_searched : p->log_start;
+        s->tier_searched.v > p->log.start.v ? s->tier_searched : p->log.start;
     for (uint32_t i = 0; i < list->count; i++) {
         const struct tier_entry *e = &list->entries[i];
         if (e->max_timestamp < s->timestamp || e->end.v <= s->from.v ||
@@ -424,7 +424,7 @@ static bool search_gaps(struct partition_list_offset *req, bool found)
             continue;
         }
         end = e->end.v < result ? e->end.v : result;
-        if (e->base.v >= p->log_start.v && e->end.v <= result) {
+        if (e->base.v >= p->log.start.v && e->end.v <= result) {
             s->gap_end = e->end;
             break;
         }
@@ -514,8 +514,8 @@ static int64_t newest_timestamp(const struct partition *p, int8_t isolation)
         struct segment s = partition_segment_at(p, i);
         newest = s.max_timestamp > newest ? s.max_timestamp : newest;
     }
-    for (uint32_t i = 0; i < ring_count(&p->ring); i++) {
-        const struct log_entry *e = ring_at(&p->ring, i);
+    for (uint32_t i = 0; i < ring_count(&p->log.ring); i++) {
+        const struct log_entry *e = ring_at(&p->log.ring, i);
         if (e->type == ENTRY_DATA && e->base_offset.v + e->last_delta < limit &&
             e->max_timestamp > newest) {
             newest = e->max_timestamp;
@@ -533,7 +533,7 @@ static void search(struct partition_list_offset *req, int64_t timestamp,
                    bool newest)
 {
     struct partition *p = req->partition;
-    if (p->log_start.v == p->high_watermark.v) {
+    if (p->log.start.v == p->log.high_watermark.v) {
         answer_none(req);
         return;
     }
@@ -570,7 +570,7 @@ static void after_barrier(struct group_read *read, enum err status)
         /* Consumers compare it with the epoch they know. A mirror's next
          * records have the source's epoch. */
         if (!mirror_is_copying(&p->mirror)) {
-            req->leader_epoch = p->leader_epoch;
+            req->leader_epoch = p->leadership.epoch;
         }
     } else if (req->timestamp == TIMESTAMP_MAX) {
         search(req, newest_timestamp(p, req->isolation), true);
@@ -626,12 +626,12 @@ static void answer_tier_boundary(struct partition_list_offset *req)
 {
     const struct partition *p = req->partition;
     kafka_offset end = partition_tiered_end(p);
-    bool has_objects = end.v > p->log_start.v;
+    bool has_objects = end.v > p->log.start.v;
     if (req->timestamp == TIMESTAMP_LAST_TIERED && has_objects) {
         answer_offset(req, (kafka_offset){end.v - 1});
     } else if (req->timestamp == TIMESTAMP_EARLIEST_PENDING &&
                p->config.tier.enabled) {
-        answer_offset(req, has_objects ? end : p->log_start);
+        answer_offset(req, has_objects ? end : p->log.start);
     } else {
         answer_none(req);
     }
@@ -648,7 +648,7 @@ void partition_list_offset(struct partition *p,
     if (error != KAFKA_NONE) {
         answer(req, error);
     } else if (req->timestamp == TIMESTAMP_EARLIEST) {
-        answer_offset(req, p->log_start);
+        answer_offset(req, p->log.start);
     } else if (req->timestamp == TIMESTAMP_EARLIEST_LOCAL) {
         answer_offset(req, partition_local_start(p));
     } else if (req->timestamp == TIMESTAMP_LAST_TIERED ||

@@ -25,8 +25,9 @@ struct log_entry *ring_at(const struct log_ring *ring, uint32_t i)
 struct group_entry ring_view(const struct partition *p, uint32_t i)
 {
     struct group_entry view;
-    ASSERT(i < p->ring.count);
-    ASSERT(group_entry_at(p->group, (log_index){p->ring.first.v + i}, &view));
+    ASSERT(i < p->log.ring.count);
+    ASSERT(
+        group_entry_at(p->group, (log_index){p->log.ring.first.v + i}, &view));
     return view;
 }
 

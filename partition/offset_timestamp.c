@@ -61,7 +61,7 @@ static void lookup_done(struct env_work *work)
      * away, or has only transaction markers. */
     if (req->status == ERR_NOT_FOUND &&
         (end.v > req->from.v || req->is_marker)) {
-        req->from = end.v > p->log_start.v ? end : p->log_start;
+        req->from = end.v > p->log.start.v ? end : p->log.start;
         if (!lookup(req)) {
             lookup_file(req);
             return;
@@ -106,10 +106,10 @@ static bool lookup(struct partition_timestamp *req)
         }
     }
     for (;;) {
-        uint32_t i = ring_find_offset(&p->ring, req->from);
+        uint32_t i = ring_find_offset(&p->log.ring, req->from);
         const struct log_entry *e =
-            i < ring_count(&p->ring) ? ring_at(&p->ring, i) : NULL;
-        bool ended = req->from.v >= p->high_watermark.v;
+            i < ring_count(&p->log.ring) ? ring_at(&p->log.ring, i) : NULL;
+        bool ended = req->from.v >= p->log.high_watermark.v;
         if (!ended && req->from.v < flush_state(&p->flush)->next.v &&
             (e == NULL || e->base_offset.v > req->from.v)) {
             break;
@@ -135,11 +135,14 @@ static void lookup_file(struct partition_timestamp *req)
 
 int64_t partition_uncommitted_timestamp(const struct partition *p)
 {
-    if (p->end.v == p->high_watermark.v) {
+    if (p->log.end.v == p->log.high_watermark.v) {
         return -1;
     }
-    uint32_t i = ring_find_offset(&p->ring, (kafka_offset){p->end.v - 1});
-    return i < ring_count(&p->ring) ? ring_at(&p->ring, i)->max_timestamp : -1;
+    uint32_t i =
+        ring_find_offset(&p->log.ring, (kafka_offset){p->log.end.v - 1});
+    return i < ring_count(&p->log.ring)
+               ? ring_at(&p->log.ring, i)->max_timestamp
+               : -1;
 }
 
 bool partition_timestamp_at(struct partition *p,
@@ -147,8 +150,8 @@ bool partition_timestamp_at(struct partition *p,
 {
     req->partition = p;
     req->timestamp_ms = -1;
-    req->from = req->offset.v > p->log_start.v ? req->offset : p->log_start;
-    if (req->from.v >= p->high_watermark.v) {
+    req->from = req->offset.v > p->log.start.v ? req->offset : p->log.start;
+    if (req->from.v >= p->log.high_watermark.v) {
         return true;
     }
     if (p->timestamp_cache.timestamp_ms >= 0 &&

@@ -180,7 +180,7 @@ struct partition *partition_new(struct partition_shard *shard,
     p->disk = place == NULL ? NULL : place->disk;
     p->dir = dir_of(place == NULL ? shard->dir : place->dir, creation, name);
     p->producers = producers_new();
-    p->leader_epoch = -1;
+    p->leadership.epoch = -1;
     flush_init(&p->flush, place == NULL ? SALVAGE_EXACT : place->salvage);
     p->stored.are_absent = place != NULL && place->is_new;
     timestamp_cache_init(&p->timestamp_cache);
@@ -193,9 +193,9 @@ struct partition *partition_new(struct partition_shard *shard,
     tier_reads_init(p);
     delete_records_init(p);
     p->refs = 1;
-    env_timer_init(p->env, &p->leaderless, partition_leaderless, p);
-    p->turn.cb = partition_turn;
-    p->turn.arg = p;
+    env_timer_init(p->env, &p->leadership.leaderless, partition_leaderless, p);
+    p->turn.deferred.cb = partition_turn;
+    p->turn.deferred.arg = p;
     HASH_ADD(hh, shard->by_replica, replica, sizeof p->replica, p);
     return p;
 }
@@ -203,7 +203,7 @@ struct partition *partition_new(struct partition_shard *shard,
 static void partition_free(struct partition *p)
 {
     struct partition_shard *shard = p->shard;
-    ASSERT(!p->turn_queued && p->group == NULL);
+    ASSERT(!p->turn.queued && p->group == NULL);
     ASSERT(produce_is_idle(p) && hold_count(&p->holds) == 0);
     ASSERT(!fetch_is_reading_ahead(&p->read_ahead));
     ASSERT(p->tier.leader == NULL);
@@ -214,7 +214,7 @@ static void partition_free(struct partition *p)
     link_remove(&p->link);
     HASH_DELETE(hh, shard->by_replica, p);
     file_cache_forget(p->shard->files, p->number, -1);
-    epochs_free(&p->epochs);
+    epochs_free(&p->log.epochs);
     tier_list_free(&p->tier.list);
     flush_free(&p->flush);
     load_copy_free(p->stored.loaded);
@@ -224,7 +224,7 @@ static void partition_free(struct partition *p)
     aborted_free(&p->aborted);
     segments_free(p);
     files_free(p);
-    ring_free(&p->ring);
+    ring_free(&p->log.ring);
     mem_free(p->name);
     mem_free(p->dir);
     mem_free(p);
@@ -248,7 +248,7 @@ enum err partition_start(struct partition *p,
                                 &partition_group_ops, p, &group);
     }
     if (status != ERR_OK) {
-        ASSERT(!p->turn_queued);
+        ASSERT(!p->turn.queued);
         link_remove(&p->link);
         return status;
     }
@@ -447,8 +447,8 @@ void partition_unref(struct partition *p)
 static void partition_turn(struct env_deferred *d)
 {
     struct partition *p = d->arg;
-    ASSERT(p->turn_queued && p->refs > 0);
-    p->turn_queued = false;
+    ASSERT(p->turn.queued && p->refs > 0);
+    p->turn.queued = false;
     files_wake(p);
     hold_turn(p);
     produce_finish_turn(p);
@@ -465,10 +465,10 @@ static void partition_turn(struct env_deferred *d)
 
 void partition_turn_later(struct partition *p)
 {
-    if (!p->turn_queued) {
-        p->turn_queued = true;
+    if (!p->turn.queued) {
+        p->turn.queued = true;
         partition_ref(p);
-        env_defer(p->env, &p->turn);
+        env_defer(p->env, &p->turn.deferred);
     }
 }
 
@@ -491,28 +491,28 @@ struct group_role partition_role(const struct partition *p)
 
 kafka_offset partition_log_start(const struct partition *p)
 {
-    return p->log_start;
+    return p->log.start;
 }
 
 kafka_offset partition_high_watermark(const struct partition *p)
 {
-    return p->high_watermark;
+    return p->log.high_watermark;
 }
 
 kafka_offset partition_last_stable(const struct partition *p)
 {
     if (flush_is_unusable(&p->flush)) { /* its open transactions are unknown */
-        return p->log_start;
+        return p->log.start;
     }
     kafka_offset open = producers_first_open(p->producers);
-    return open.v < 0                ? p->high_watermark
-           : open.v < p->log_start.v ? p->log_start
+    return open.v < 0                ? p->log.high_watermark
+           : open.v < p->log.start.v ? p->log.start
                                      : open;
 }
 
 kafka_offset partition_end(const struct partition *p)
 {
-    return p->end;
+    return p->log.end;
 }
 
 kafka_offset partition_limit(const struct partition *p, int8_t isolation)
@@ -528,7 +528,7 @@ uint32_t partition_rewritten(const struct partition *p)
 
 int64_t partition_size_bytes(const struct partition *p)
 {
-    uint64_t bytes = p->end_bytes - flush_state(&p->flush)->bytes +
+    uint64_t bytes = p->log.end_bytes - flush_state(&p->flush)->bytes +
                      flush_state(&p->flush)->position;
     for (size_t i = 0; i < segments_closed_count(&p->segments); i++) {
         bytes += segments_closed(&p->segments)[i].bytes;
@@ -555,12 +555,13 @@ void partition_each_producer(const struct partition *p,
 enum kafka_error partition_check_epoch(const struct partition *p,
                                        int32_t current_leader_epoch)
 {
-    if (current_leader_epoch == -1 || p->leader_epoch < 0 ||
-        current_leader_epoch == p->leader_epoch) {
+    if (current_leader_epoch == -1 || p->leadership.epoch < 0 ||
+        current_leader_epoch == p->leadership.epoch) {
         return KAFKA_NONE;
     }
-    return current_leader_epoch < p->leader_epoch ? KAFKA_FENCED_LEADER_EPOCH
-                                                  : KAFKA_UNKNOWN_LEADER_EPOCH;
+    return current_leader_epoch < p->leadership.epoch
+               ? KAFKA_FENCED_LEADER_EPOCH
+               : KAFKA_UNKNOWN_LEADER_EPOCH;
 }
 
 enum kafka_error partition_offset_for_epoch(const struct partition *p,

@@ -1,9 +1,9 @@
-/* The internals of a partition and of its shard, private to this folder. The
- * plain fields are the partition's identity, life cycle and position in the
- * log, which all modules read. Each embedded struct belongs to the module
- * whose header declares it: the others call that header's functions.
- * Everything here runs on the shard's thread, except with a worker's copy of a
- * partition (load/load.h). */
+/* The internals of a partition and of its shard, private to this folder. All
+ * modules read the partition's identity, life cycle, position in the log and
+ * leadership. Every other embedded struct belongs to the module whose header
+ * declares it: the others call that header's functions. Everything here runs on
+ * the shard's thread, except with a worker's copy of a partition (load/load.h).
+ */
 #ifndef PARTITION_PARTITION_IMPL_H
 #define PARTITION_PARTITION_IMPL_H
 
@@ -115,7 +115,31 @@ struct replica_removal {
     bool told; /* the failure was logged */
 };
 
+/* The callback at the end of the event loop iteration (partition.c). */
+struct partition_turn {
+    bool queued;
+    struct env_deferred deferred;
+};
+
+/* The replica's position in its log. commit.c advances it, and retention.c the
+ * start; settling.c resets it to a checkpoint. All modules read it. */
+struct partition_log {
+    struct log_ring ring;
+    log_index last, applied;
+    kafka_offset start, high_watermark, end;
+    uint64_t end_bytes, applied_bytes; /* of all batches ever, up to there */
+    struct epochs epochs;
+};
+
+/* Who leads, as commit.c has last heard from the Raft group. */
+struct partition_leadership {
+    int32_t epoch;               /* newest term with a known leader, -1 */
+    raft_term_t led_term;        /* term that waiting requests belong to */
+    struct env_timer leaderless; /* they wait for the next leader's name */
+};
+
 struct partition {
+    /* partition.c: identity and life cycle */
     struct partition_shard *shard;
     struct partition_link link; /* in shard->partitions */
     UT_hash_handle hh;          /* in shard->by_replica */
@@ -132,58 +156,68 @@ struct partition {
     struct partition_ops ops;
     void *arg;
     struct replica_removal removal;
+    struct partition_turn turn;
 
-    /* the log */
-    struct log_ring ring;
-    log_index last, applied;
-    kafka_offset end, high_watermark, log_start;
-    uint64_t end_bytes, applied_bytes; /* of all batches ever, up to there */
-    struct epochs epochs;
-    struct mirror_replica mirror;
-    struct partition_tier tier;
-    struct producers *producers;
-    struct partition_shares shares;
-    struct aborted_list aborted; /* applied, with markers in the ring */
-    raft_term_t led_term;        /* term that waiting requests belong to */
-    struct env_timer leaderless; /* they wait for the next leader's name */
+    /* commit.c */
+    struct partition_log log;
+    struct partition_leadership leadership;
 
-    int32_t leader_epoch; /* newest term with a known leader, -1 */
-    bool turn_queued;
-    struct env_deferred turn;
-    struct partition_traffic traffic;
-    struct partition_activity activity;
-
-    /* files */
-    struct file_owner files;
-    struct segment_flush flush;
-    struct unrestored unrestored;
-    struct segment_list segments;
-    struct bypass bypass;
-    struct recycling recycling;
-    struct partition_cache cache;
-    struct retention retention;
-    struct erasure erasure;
-    struct partition_compaction compaction;
-    struct partition_catchup catchup;
-    struct partition_repair repair;
-    struct partition_refetch refetch;
-    struct corrupt_segments corruption;
-    struct leftovers leftovers;
-    struct replica_files_state stored;
-    struct load_facts load;
-
-    /* requests */
+    /* client requests, in this folder */
     struct validation validation;
-    struct txn_holds holds;
     struct produce_queues produces;
     struct write_wait write_wait;
     struct waiters waiters;
     struct read_ahead read_ahead;
-    struct partition_disk_reads disk_reads;
-    struct tier_reads tier_reads;
     struct list_offsets list_offsets;
     struct timestamp_cache timestamp_cache;
+    struct partition_traffic traffic;
+    struct partition_activity activity;
+
+    /* compaction/ */
+    struct partition_compaction compaction;
+
+    /* files/ */
+    struct file_owner files;
+
+    /* load/ */
+    struct replica_files_state stored;
+    struct load_facts load;
+
+    /* mirror/ */
+    struct mirror_replica mirror;
     struct mirror_leader *mirror_leader;
+
+    /* read/ */
+    struct partition_cache cache;
+    struct partition_disk_reads disk_reads;
+
+    /* repair/ */
+    struct partition_catchup catchup;
+    struct partition_repair repair;
+    struct partition_refetch refetch;
+    struct corrupt_segments corruption;
+
+    /* share/ */
+    struct partition_shares shares;
+
+    /* storage/ */
+    struct segment_flush flush;
+    struct segment_list segments;
+    struct bypass bypass;
+    struct recycling recycling;
+    struct retention retention;
+    struct erasure erasure;
+    struct leftovers leftovers;
+    struct unrestored unrestored;
+
+    /* tier/ */
+    struct partition_tier tier;
+    struct tier_reads tier_reads;
+
+    /* txn/ */
+    struct producers *producers;
+    struct aborted_list aborted; /* applied, with markers in the ring */
+    struct txn_holds holds;
 };
 
 static inline bool partition_is_closed(const struct partition *p)

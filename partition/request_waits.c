@@ -55,14 +55,14 @@ static void sample_write(struct partition *p, struct wait_samples *out)
         return;
     }
     struct wait_blame blame = group_wait_blame(p->group, cause);
-    if (w->since_ms == 0 || p->applied.v >= w->index.v ||
+    if (w->since_ms == 0 || p->log.applied.v >= w->index.v ||
         blame.scope == BLAME_NOBODY) {
-        w->index.v = p->last.v + (p->last.v == p->applied.v);
+        w->index.v = p->log.last.v + (p->log.last.v == p->log.applied.v);
         w->since_ms = now;
     }
-    if (w->since_ms == now || p->applied.v != w->applied.v ||
+    if (w->since_ms == now || p->log.applied.v != w->applied.v ||
         cause == WAIT_SEGMENT_FLUSH) {
-        w->applied = p->applied;
+        w->applied = p->log.applied;
         w->applied_ms = now;
     }
     note_stuck(&out->broker, now - w->applied_ms);

@@ -59,7 +59,7 @@ bool waiters_are_signalled(const struct partition *p)
 
 void waiters_check(const struct partition *p)
 {
-    ASSERT(IMPLIES(p->waiters.wake, p->turn_queued));
+    ASSERT(IMPLIES(p->waiters.wake, p->turn.queued));
     ASSERT(IMPLIES(partition_is_closed(p),
                    list_empty(&p->waiters.list) || p->waiters.wake));
 }

@@ -209,7 +209,7 @@ void files_check(const struct partition *p)
     const struct file_owner *o = &p->files;
     ASSERT((o->waiting & ~o->queued) == 0);
     ASSERT(IMPLIES(partition_is_closed(p), o->queued == 0));
-    ASSERT(IMPLIES(o->wake_due, p->turn_queued));
+    ASSERT(IMPLIES(o->wake_due, p->turn.queued));
     /* At most one job writes the log or the list. */
     unsigned writers =
         file_jobs_do(o->held) & (FILES_APPEND | FILES_REPLACE | FILES_RECEIVE);

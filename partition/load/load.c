@@ -36,8 +36,8 @@ struct partition *load_copy_new(const struct partition *p)
         .may_lose = g != NULL && group_level(g) >= LEVEL_RECOVERY,
         .now_ms = env_now_ms(p->env)};
     prng_seed(&copy->load.prng, env_random(p->env));
-    load_copy_set_state(copy, &p->flush.state, p->log_start, &p->tier.list);
-    copy->end = p->end;
+    load_copy_set_state(copy, &p->flush.state, p->log.start, &p->tier.list);
+    copy->log.end = p->log.end;
     segments_copy(copy, p);
     return copy;
 }
@@ -46,8 +46,8 @@ void load_copy_set_state(struct partition *copy, const struct log_state *state,
                          kafka_offset log_start, const struct tier_list *tier)
 {
     copy->flush.state = *state;
-    copy->end = copy->high_watermark = state->next;
-    copy->log_start = log_start;
+    copy->log.end = copy->log.high_watermark = state->next;
+    copy->log.start = log_start;
     tier_list_copy(&copy->tier.list, tier);
 }
 
@@ -73,8 +73,8 @@ enum err load_adopt(struct partition *p, struct partition *copy)
     copy->producers = replaced;
     share_table_move(&p->shares.table, &copy->shares.table);
     p->flush.state = copy->flush.state;
-    if (copy->log_start.v > p->log_start.v) {
-        control_apply_log_start(p, copy->log_start);
+    if (copy->log.start.v > p->log.start.v) {
+        control_apply_log_start(p, copy->log.start);
     }
     segments_copy(p, copy);
     file_cache_forget(p->shard->files, p->number, -1);

@@ -166,7 +166,7 @@ static void rebuild_done(struct env_work *work)
 {
     struct job *job = work->arg;
     struct partition *p = job->partition;
-    ASSERT(p->applied.v == p->flush.state.index.v);
+    ASSERT(p->log.applied.v == p->flush.state.index.v);
     enum err status = load_adopt(p, job->copy);
     if (err_is_shortage(status)) {
         p->flush.salvage = SALVAGE_EXACT; /* worth another try */
@@ -224,7 +224,7 @@ static void stranded_done(struct env_work *work)
     struct replica_files_state *s = &job->partition->stored;
     s->stranded_saved = job->copy->load.status == ERR_OK;
     s->saved_index = job->copy->flush.state.index;
-    s->saved_end = job->copy->end;
+    s->saved_end = job->copy->log.end;
     keep_done(work);
 }
 
@@ -233,7 +233,7 @@ static bool may_have_stranded(const struct partition *p)
     const struct replica_files_state *s = &p->stored;
     return !flush_is_unusable(&p->flush) && !group_log_is_intact(p->group) &&
            !(s->stranded_saved && s->saved_index.v == p->flush.state.index.v &&
-             s->saved_end.v == p->end.v);
+             s->saved_end.v == p->log.end.v);
 }
 
 bool replica_files_save(struct partition *p)

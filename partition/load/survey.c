@@ -48,13 +48,14 @@ static void survey_done(struct env_work *work)
 bool partition_survey(struct partition *p, struct partition_survey *s)
 {
     s->partition = p;
-    s->log_end = p->end;
+    s->log_end = p->log.end;
     s->measures = partition_is_unusable(p);
     s->searches = p->group != NULL && !group_log_is_intact(p->group);
     s->stranded_end.v = 0;
     s->stored_bytes =
-        s->measures ? (int64_t)(p->end_bytes - flush_state(&p->flush)->bytes)
-                    : partition_size_bytes(p);
+        s->measures
+            ? (int64_t)(p->log.end_bytes - flush_state(&p->flush)->bytes)
+            : partition_size_bytes(p);
     if (!s->measures && !s->searches) {
         return true;
     }

@@ -96,7 +96,7 @@ static bool completes_list(const struct copy_job *job,
         (partition_is_attaching(p) && last->end.v != list->attach_end.v)) {
         return false;
     }
-    return list->count == 0 ? next->base.v <= p->log_start.v
+    return list->count == 0 ? next->base.v <= p->log.start.v
                             : next->base.v == partition_tiered_end(p).v &&
                                   list->count + (last - next) < TIER_LIST_MAX;
 }
@@ -110,7 +110,8 @@ static bool propose(struct partition *p, struct tier_change change)
 static void add_entries(struct partition *p, const struct tier_entry *next,
                         const struct tier_entry *last)
 {
-    struct tier_change change = {.kind = TIER_ADD, .log_bytes = p->end_bytes};
+    struct tier_change change = {.kind = TIER_ADD,
+                                 .log_bytes = p->log.end_bytes};
     do {
         change.entry = *next++;
         change.entry.restored = true;
@@ -125,7 +126,7 @@ bool mirror_attach_step(struct copy_job *job)
     const struct tier_entry *next = tier_entries_find(
         copy->attach, copy->n_attach, partition_tiered_end(p));
     bool attaching = partition_is_attaching(p);
-    if (!attaching && (p->log_start.v < p->end.v || next == NULL)) {
+    if (!attaching && (p->log.start.v < p->log.end.v || next == NULL)) {
         job->stage = COPY_STAGE_COMMIT;
         return true;
     }

@@ -57,15 +57,15 @@ bool copy_job_fill_to(struct copy_job *job, kafka_offset to)
 {
     struct partition *p = job->partition;
     uint8_t filler[BATCH_HEADER_SIZE];
-    while (p->end.v < to.v) {
-        int64_t gap = to.v - p->end.v;
+    while (p->log.end.v < to.v) {
+        int64_t gap = to.v - p->log.end.v;
         if (gap > LIMIT_MIRROR_GAP) {
             return copy_job_fail(
                 job, COPY_INVALID,
                 "the next record is more than 2^45 offsets ahead");
         }
         gap = gap < LIMIT_FILLER_OFFSETS ? gap : LIMIT_FILLER_OFFSETS;
-        batch_write_empty(p->end, (int32_t)gap - 1, -1, filler);
+        batch_write_empty(p->log.end, (int32_t)gap - 1, -1, filler);
         if (!mirror_may_spend(p, ENTRY_COST) ||
             !propose(job, filler, sizeof filler)) {
             return false;
@@ -84,7 +84,7 @@ static bool free_producer_slot(struct copy_job *job)
         producers_known(p->producers, id)) {
         return true;
     }
-    if (p->high_watermark.v < p->end.v) {
+    if (p->log.high_watermark.v < p->log.end.v) {
         return false;
     }
     enum err status = control_propose_forget(p, UINT64_MAX);
@@ -156,7 +156,7 @@ static bool rewrite(struct copy_job *job)
     }
     buffer_clear(&job->rewritten);
     job->rewritten_used = 0;
-    job->rewrite_from = p->end;
+    job->rewrite_from = p->log.end;
     job->on_worker = true;
     partition_ref(p);
     partition_work(p->env, &job->work, rewrite_run, rewrite_done, job);
@@ -220,14 +220,14 @@ static bool check_gap(struct copy_job *job)
     const struct partition_copy *copy = job->copy;
     const struct batch_header *h = &job->header;
     if (copy->gaps == COPY_GAPS_ANY ||
-        (h->base_offset.v <= p->end.v &&
+        (h->base_offset.v <= p->log.end.v &&
          h->record_count > h->last_offset_delta)) {
         return true;
     }
     if (partition_last_stable(p).v < copy->from.v) {
         /* Fail only once the whole log is committed: an uncommitted marker may
          * still end the transaction. */
-        return p->high_watermark.v == p->end.v &&
+        return p->log.high_watermark.v == p->log.end.v &&
                copy_job_fail(job, COPY_GAP_IN_TRANSACTION,
                              "records are missing while a transaction is open");
     }
@@ -240,9 +240,9 @@ static bool copy_batch(struct copy_job *job, kafka_offset end)
     struct partition *p = job->partition;
     const struct batch_header *h = &job->header;
     struct control_batch marker;
-    bool overlaps = h->base_offset.v < p->end.v;
+    bool overlaps = h->base_offset.v < p->log.end.v;
     bool older =
-        h->leader_epoch >= 0 && h->leader_epoch < epochs_newest(&p->epochs);
+        h->leader_epoch >= 0 && h->leader_epoch < epochs_newest(&p->log.epochs);
     if (control_batch_read(job->batch, batch_size(h), h, &marker) != ERR_OK) {
         return replace_control_batch(job, end);
     }
@@ -267,14 +267,14 @@ static bool copy_batch(struct copy_job *job, kafka_offset end)
 bool copy_is_within_reach(const struct partition *p, kafka_offset offset)
 {
     return offset.v <= FOREIGN_OFFSET_MAX &&
-           offset.v <= p->end.v + LIMIT_MIRROR_GAP;
+           offset.v <= p->log.end.v + LIMIT_MIRROR_GAP;
 }
 
 static bool start(struct copy_job *job)
 {
     struct partition *p = job->partition;
     const struct partition_copy *copy = job->copy;
-    if (copy->from.v > p->end.v && copy->from.v > copy->log_start.v) {
+    if (copy->from.v > p->log.end.v && copy->from.v > copy->log_start.v) {
         return copy_job_fail(
             job, COPY_STALE,
             "the records were read from beyond the end of the log");
@@ -310,14 +310,14 @@ static bool skip(struct copy_job *job)
                                  .forget = PRODUCER_IDS_ALL};
     /* The log start of an empty source is recorded too, so that a later advance
      * counts as skipped offsets. */
-    bool is_first = p->end.v == 0 && job->copy->size == 0 &&
+    bool is_first = p->log.end.v == 0 && job->copy->size == 0 &&
                     entry.offset.v > mirror_committed(&p->mirror).skipped_to.v;
-    if (entry.offset.v <= p->end.v && !is_first) {
+    if (entry.offset.v <= p->log.end.v && !is_first) {
         job->stage = COPY_STAGE_RECORDS;
         return true;
     }
-    if (p->log_start.v < p->end.v) {
-        mirror_proposed_control(p, control_propose_log_start(p, p->end));
+    if (p->log.start.v < p->log.end.v) {
+        mirror_proposed_control(p, control_propose_log_start(p, p->log.end));
     } else if (mirror_proposed_control(p, control_propose_mirror(p, &entry))) {
         job->stage = COPY_STAGE_RECORDS;
     }
@@ -330,7 +330,7 @@ static bool copy_records(struct copy_job *job)
         return check_next(job);
     }
     kafka_offset end = {batch_last_offset(&job->header).v + 1};
-    if (end.v > job->partition->end.v && end.v > job->copy->log_start.v &&
+    if (end.v > job->partition->log.end.v && end.v > job->copy->log_start.v &&
         !(check_gap(job) && copy_batch(job, end))) {
         return false;
     }
@@ -345,7 +345,7 @@ static bool copy_tail(struct copy_job *job)
 {
     struct partition *p = job->partition;
     const struct partition_copy *copy = job->copy;
-    if (copy->fill_to.v > p->end.v && job->used < copy->size) {
+    if (copy->fill_to.v > p->log.end.v && job->used < copy->size) {
         return copy_job_fail(job, COPY_INVALID,
                              "the last record batch is truncated");
     }
@@ -353,7 +353,7 @@ static bool copy_tail(struct copy_job *job)
         !copy_job_fill_to(job, copy->log_start)) {
         return false;
     }
-    if (copy->log_start.v > p->log_start.v) {
+    if (copy->log_start.v > p->log.start.v) {
         mirror_proposed_control(p,
                                 control_propose_log_start(p, copy->log_start));
         return false;
@@ -378,7 +378,7 @@ static bool step(struct copy_job *job)
             return mirror_attach_step(job);
         case COPY_STAGE_COMMIT:
             if (!job->copy->until_committed ||
-                p->high_watermark.v == p->end.v) {
+                p->log.high_watermark.v == p->log.end.v) {
                 job->stage = COPY_STAGE_DONE;
             }
             break;

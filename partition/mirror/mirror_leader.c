@@ -86,7 +86,7 @@ bool mirror_proposed(struct partition *p, enum err status)
 bool mirror_proposed_control(struct partition *p, enum err status)
 {
     if (status == ERR_OK) {
-        p->mirror_leader->awaited = p->last;
+        p->mirror_leader->awaited = p->log.last;
     }
     return mirror_proposed(p, status);
 }
@@ -127,10 +127,10 @@ static int32_t last_batch_epoch(const struct partition *p)
     }
     /* An empty log reports no epoch: the other cluster may have skipped the
      * deleted records, and so may not know their epoch. */
-    if (p->log_start.v == p->end.v) {
+    if (p->log.start.v == p->log.end.v) {
         return -1;
     }
-    return epochs_at(&p->epochs, (kafka_offset){p->end.v - 1});
+    return epochs_at(&p->log.epochs, (kafka_offset){p->log.end.v - 1});
 }
 
 static void change_phase(struct partition *p, enum mirror_entry_kind kind)
@@ -155,7 +155,8 @@ static enum err propose_abort(struct partition *p,
     int64_t now_ms = env_wall_ms(p->env);
     control_batch_make(&builder, producer->id, producer->epoch, &marker, now_ms,
                        &batch, &size);
-    batch_stamp(batch, size, p->end, p->leader_epoch, -1, now_ms, header);
+    batch_stamp(batch, size, p->log.end, p->leadership.epoch, -1, now_ms,
+                header);
     struct iovec payload[] = {
         {header, sizeof header},
         {(void *)(uintptr_t)(batch + sizeof header), size - sizeof header},
@@ -247,7 +248,7 @@ static void finish_copy(struct mirror_leader *m, struct partition_copy *copy,
     if (copy == first_copy(m)) {
         copy_job_reset(&m->job);
     }
-    copy->end = m->partition->end;
+    copy->end = m->partition->log.end;
     link_remove(&copy->link);
     link_add(done, &copy->link);
     m->n_copies--;
@@ -304,7 +305,7 @@ static void lead(struct mirror_leader *m, struct partition_link *done)
     }
     fail_copies(m, LIMIT_MIRROR_COPIES, COPY_BUSY,
                 "too many copies are queued for the partition", done);
-    if (p->applied.v < m->awaited.v || !reach_goal(p)) {
+    if (p->log.applied.v < m->awaited.v || !reach_goal(p)) {
         return;
     }
     while (m->n_copies > 0 && copy_job_run(&m->job, p, first_copy(m))) {

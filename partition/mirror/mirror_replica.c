@@ -26,20 +26,22 @@ void mirror_appended(struct partition *p, const struct group_entry *entry)
 {
     struct mirror_log *log = &p->mirror.appended;
     bool was_copying = mirror_is_copying(&p->mirror);
-    step(log, entry, p->end);
+    step(log, entry, p->log.end);
     if (!mirror_is_copying(&p->mirror)) {
-        epochs_append(&p->epochs, (int32_t)entry->term.v, entry->index, p->end);
+        epochs_append(&p->log.epochs, (int32_t)entry->term.v, entry->index,
+                      p->log.end);
     } else if (!was_copying) {
-        epochs_drop_empty_tail(&p->epochs, p->end);
+        epochs_drop_empty_tail(&p->log.epochs, p->log.end);
     } else if (entry->type == ENTRY_DATA &&
-               log->last_epoch > epochs_newest(&p->epochs)) {
-        epochs_append(&p->epochs, log->last_epoch, entry->index, p->end);
+               log->last_epoch > epochs_newest(&p->log.epochs)) {
+        epochs_append(&p->log.epochs, log->last_epoch, entry->index,
+                      p->log.end);
     }
 }
 
 void mirror_applied(struct partition *p, const struct group_entry *entry)
 {
-    step(&p->mirror.applied, entry, p->high_watermark);
+    step(&p->mirror.applied, entry, p->log.high_watermark);
 }
 
 void mirror_truncated(struct partition *p)
@@ -48,10 +50,12 @@ void mirror_truncated(struct partition *p)
         return;
     }
     p->mirror.appended = p->mirror.applied;
-    for (uint32_t i = ring_find(&p->ring, (log_index){p->applied.v + 1});
-         i < ring_count(&p->ring); i++) {
+    for (uint32_t i =
+             ring_find(&p->log.ring, (log_index){p->log.applied.v + 1});
+         i < ring_count(&p->log.ring); i++) {
         struct group_entry entry = ring_view(p, i);
-        step(&p->mirror.appended, &entry, ring_at(&p->ring, i)->base_offset);
+        step(&p->mirror.appended, &entry,
+             ring_at(&p->log.ring, i)->base_offset);
     }
 }
 
@@ -82,19 +86,20 @@ enum kafka_error mirror_check_write(const struct partition *p)
 bool partition_epoch_end(const struct partition *p, int32_t epoch,
                          int32_t *found, kafka_offset *end)
 {
-    int32_t newest = epochs_newest(&p->epochs);
+    int32_t newest = epochs_newest(&p->log.epochs);
     if (mirror_is_copying(&p->mirror) && epoch > newest &&
-        epoch <= p->leader_epoch) {
+        epoch <= p->leadership.epoch) {
         *found = newest >= 0 ? newest : epoch;
-        *end = p->end;
+        *end = p->log.end;
         return true;
     }
-    return epochs_end(&p->epochs, epoch, p->log_start, p->end, found, end);
+    return epochs_end(&p->log.epochs, epoch, p->log.start, p->log.end, found,
+                      end);
 }
 
 int32_t partition_epoch_at(const struct partition *p, kafka_offset offset)
 {
-    return epochs_at(&p->epochs, offset);
+    return epochs_at(&p->log.epochs, offset);
 }
 
 struct mirror_position partition_mirror_position(const struct partition *p)
@@ -102,7 +107,7 @@ struct mirror_position partition_mirror_position(const struct partition *p)
     const struct mirror_replica *m = &p->mirror;
     return (struct mirror_position){
         .phase = m->applied.phase,
-        .end = p->end,
+        .end = p->log.end,
         .last_epoch = m->appended.phase == MIRROR_PHASE_NONE
                           ? -1
                           : m->appended.last_epoch,
@@ -127,5 +132,5 @@ int64_t partition_delete_retention_ms(const struct partition *p)
 bool partition_is_compacted(const struct partition *p)
 {
     return p->config.cleanup_compact ||
-           segments_compacted(&p->segments).v > p->log_start.v;
+           segments_compacted(&p->segments).v > p->log.start.v;
 }

@@ -112,7 +112,7 @@ static void read_segment(struct source_read *r)
         .buffer = read_buffers_take(p->shard),
         .bad = r->offset};
     if (partition_segment_count(p) == 0) {
-        ASSERT(r->offset.v < p->log_start.v);
+        ASSERT(r->offset.v < p->log.start.v);
         partition_read_work(p->env, &job->work, job_run_empty, job_done, job);
         return;
     }

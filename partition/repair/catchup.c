@@ -66,7 +66,7 @@ static enum err manifest_make(void *sm, log_index settled, struct buffer *out)
     }
     uint32_t size =
         settled_encode(flush_state(&p->flush), flush_log_start(&p->flush),
-                       &p->epochs, flush_tier(&p->flush), blob);
+                       &p->log.epochs, flush_tier(&p->flush), blob);
     put_u16(head, MANIFEST_VERSION);
     put_u32(head + 4, size);
     buffer_append(out, head, sizeof head);

@@ -423,7 +423,7 @@ static bool is_dropped(const struct partition *p, const struct segment *s)
                              ? partition_segment_at(p, 0).base
                              : flush_state(&p->flush)->base;
     return s->base.v < first.v && s->end.v <= first.v &&
-           s->end.v <= p->log_start.v;
+           s->end.v <= p->log.start.v;
 }
 
 static void repair_end(struct repair *r)

@@ -158,8 +158,8 @@ static void read_originals(struct dead_letter_job *job)
 {
     struct partition *p = job->partition;
     int64_t first = job->batch.failed.at[0].first;
-    if (first < p->log_start.v) {
-        job->deleted.end = p->log_start.v;
+    if (first < p->log.start.v) {
+        job->deleted.end = p->log.start.v;
         job->batch.originals = &job->deleted;
     } else {
         job->window = share_window_read(p, first, READ_BYTES, NULL);

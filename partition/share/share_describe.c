@@ -27,7 +27,7 @@ static void count_records(const struct share_queue *q, struct share_stats *out)
 {
     const struct share_state *s = q->state;
     const struct delivery *d = &q->delivery;
-    int64_t log_start = q->partition->log_start.v;
+    int64_t log_start = q->partition->log.start.v;
     out->start_offset =
         share_max(share_map_find(&s->map, log_start).first, log_start);
     out->end_offset = share_queue_end(q);
@@ -76,8 +76,8 @@ void share_describe(struct partition *p, const struct share_queue *q,
     *stats = (struct share_stats){.start_offset = -1,
                                   .lag = -1,
                                   .oldest_timestamp = -1,
-                                  .end_offset = p->high_watermark.v,
-                                  .leader_epoch = p->leader_epoch};
+                                  .end_offset = p->log.high_watermark.v,
+                                  .leader_epoch = p->leadership.epoch};
     if (q != NULL && q->delivery.map.n > 0) {
         count_records(q, stats);
         share_warnings_find(q, stats);

@@ -122,7 +122,7 @@ static void propose_epoch(struct partition *p, struct share_op *op)
     };
     if (call->start_offset >= 0) {
         entry.start_offset = share_max(
-            p->log_start.v, share_min(call->start_offset, SHARE_OFFSET_MAX));
+            p->log.start.v, share_min(call->start_offset, SHARE_OFFSET_MAX));
     }
     if (call->kind != SHARE_CALL_DELETE &&
         !share_table_admits(&p->shares.table, op->group)) {
@@ -184,7 +184,8 @@ static void lead(struct partition *p)
         DL_DELETE(shares->submitted, op);
         start_op(p, op);
     }
-    while (l->committing != NULL && l->committing->index.v <= p->applied.v) {
+    while (l->committing != NULL &&
+           l->committing->index.v <= p->log.applied.v) {
         share_complete(p, &l->committing, l->committing,
                        epoch_outcome(&shares->table, l->committing));
     }

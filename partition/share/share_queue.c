@@ -52,7 +52,7 @@ static void look_up_start(struct share_queue *q)
     int64_t reset = d->policy.reset;
     q->lookup = mem_zalloc(sizeof *q->lookup);
     q->lookup->partition = q->partition;
-    q->lookup->end = q->partition->high_watermark.v;
+    q->lookup->end = q->partition->log.high_watermark.v;
     q->lookup->request = (struct partition_list_offset){
         .timestamp = reset < 0 ? reset : share_max(0, d->wall_ms - reset),
         .current_leader_epoch = -1,
@@ -147,7 +147,8 @@ static void commit(struct share_queue *q)
     } else {
         retry_soon(q);
     }
-    while (q->committing != NULL && q->committing->index.v <= p->applied.v) {
+    while (q->committing != NULL &&
+           q->committing->index.v <= p->log.applied.v) {
         share_complete(p, &q->committing, q->committing, KAFKA_NONE);
     }
 }
@@ -162,8 +163,8 @@ static enum kafka_error change(struct share_queue *q, struct share_op *op)
         delivery_release(d, op->member);
         return KAFKA_NONE;
     }
-    op->call->log_start = q->partition->log_start.v;
-    return delivery_redrive(d, op->call, q->partition->high_watermark.v);
+    op->call->log_start = q->partition->log.start.v;
+    return delivery_redrive(d, op->call, q->partition->log.high_watermark.v);
 }
 
 /* ---- the turn ------------------------------------------------------------ */
@@ -196,7 +197,7 @@ void share_queue_refresh(struct share_queue *q, const struct share_usage *usage)
     if (d->map.n == 0) {
         delivery_start(d, &q->state->map);
     }
-    delivery_advance(d, p->log_start.v);
+    delivery_advance(d, p->log.start.v);
 }
 
 void share_queue_submit(struct share_queue *q, struct share_op *op)
@@ -217,7 +218,7 @@ static void deliver(struct share_queue *q)
 {
     struct delivery *d = &q->delivery;
     /* Advance again, to drop just-released records below the log start. */
-    delivery_advance(d, q->partition->log_start.v);
+    delivery_advance(d, q->partition->log.start.v);
     share_budget_keys(q);
     share_serve(q);
     if (d->summary.first_available >= share_queue_end(q)) {

@@ -41,7 +41,7 @@
 static int64_t next_from(const struct share_queue *q, int64_t from)
 {
     return delivery_next(&q->delivery,
-                         share_max(from, q->partition->log_start.v));
+                         share_max(from, q->partition->log.start.v));
 }
 
 /* While a read waits for the object store, the partition counts as having no
@@ -235,7 +235,7 @@ static void acquire_step(struct share_queue *q, int64_t offset)
 {
     bool needs_keys = delivery_needs_keys(&q->delivery, offset);
     if (needs_keys) {
-        offset = delivery_order_next(&q->delivery, q->partition->log_start.v);
+        offset = delivery_order_next(&q->delivery, q->partition->log.start.v);
     }
     struct share_window *w = window_at(q, offset);
     if (w == NULL) {

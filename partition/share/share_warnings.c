@@ -14,11 +14,11 @@ static int64_t longest_wait_ms(const struct share_queue *q)
     const struct delivery *d = &q->delivery;
     const struct partition *p = q->partition;
     size_t n = partition_segment_count(p);
-    int64_t longest = 0, first = p->log_start.v;
+    int64_t longest = 0, first = p->log.start.v;
     for (size_t i = 0; i <= n; i++) {
         /* The last iteration treats the unflushed records as one more
          * segment. */
-        struct segment s = {.end = p->end, .max_timestamp = -1};
+        struct segment s = {.end = p->log.end, .max_timestamp = -1};
         if (i < n) {
             s = partition_segment_at(p, i);
         }

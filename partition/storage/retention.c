@@ -53,12 +53,12 @@
 /* ---- apply --------------------------------------------------------------- */
 void control_apply_log_start(struct partition *p, kafka_offset offset)
 {
-    if (offset.v > p->high_watermark.v) {
-        offset = p->high_watermark;
+    if (offset.v > p->log.high_watermark.v) {
+        offset = p->log.high_watermark;
     }
-    if (offset.v > p->log_start.v) {
-        p->log_start = offset;
-        epochs_trim(&p->epochs, offset);
+    if (offset.v > p->log.start.v) {
+        p->log.start = offset;
+        epochs_trim(&p->log.epochs, offset);
         tier_list_trim(&p->tier.list, offset);
     }
     waiters_signal(&p->waiters);
@@ -115,8 +115,8 @@ static bool apply_tier(struct partition *p, const uint8_t *at, size_t size)
         return false;
     }
     control_apply_log_start(
-        p, tier_list_apply(&p->tier.list, &change, p->log_start,
-                           p->high_watermark));
+        p, tier_list_apply(&p->tier.list, &change, p->log.start,
+                           p->log.high_watermark));
     if (change.kind == TIER_REWIND) {
         p->tier.rewinds++;
         p->tier.rewound_end = partition_tiered_end(p);
@@ -177,7 +177,7 @@ static enum err propose_control(struct partition *p, uint16_t kind,
     struct iovec payload[] = {{head, sizeof head},
                               {(void *)(uintptr_t)body, size}};
     enum err status = group_propose(p->group, ENTRY_CONTROL, payload, 2, index);
-    ASSERT(IMPLIES(status == ERR_OK, index->v == p->last.v));
+    ASSERT(IMPLIES(status == ERR_OK, index->v == p->log.last.v));
     return status;
 }
 
@@ -232,7 +232,7 @@ void retention_touch(struct partition *p)
 {
     log_index index;
     if (partition_role(p).is_leader && partition_role(p).ready) {
-        (void)!propose_log_start(p, p->log_start, &index);
+        (void)!propose_log_start(p, p->log.start, &index);
     }
 }
 
@@ -259,15 +259,16 @@ static enum kafka_error delete_records(struct partition *p,
     if (p->config.cleanup_compact && !p->config.cleanup_delete) {
         return KAFKA_POLICY_VIOLATION;
     }
-    kafka_offset before = req->before.v == -1 ? p->high_watermark : req->before;
-    if (before.v < 0 || before.v > p->high_watermark.v) {
+    kafka_offset before =
+        req->before.v == -1 ? p->log.high_watermark : req->before;
+    if (before.v < 0 || before.v > p->log.high_watermark.v) {
         return KAFKA_OFFSET_OUT_OF_RANGE;
     }
     enum err status = propose_log_start(p, before, &req->index);
     if (status == ERR_BUSY || status == ERR_NOSPACE) {
         return KAFKA_REQUEST_TIMED_OUT;
     }
-    if (status == ERR_OK && before.v > p->log_start.v) {
+    if (status == ERR_OK && before.v > p->log.start.v) {
         req->proposed = before;
     }
     return status == ERR_OK ? KAFKA_NONE : KAFKA_NOT_LEADER_OR_FOLLOWER;
@@ -316,7 +317,7 @@ void delete_records_turn(struct partition *p)
     while (!list_empty(&p->retention.deletes)) {
         struct partition_delete_records *req = LINK_OF(
             struct partition_delete_records, link, p->retention.deletes.next);
-        if (req->index.v > p->applied.v) {
+        if (req->index.v > p->log.applied.v) {
             break;
         }
         link_remove(&req->link);
@@ -328,7 +329,7 @@ void delete_records_turn(struct partition *p)
                     p->retention.deletes_done.next);
         link_remove(&req->link);
         if (req->error == KAFKA_NONE) {
-            req->low_watermark = p->log_start;
+            req->low_watermark = p->log.start;
         }
         req->cb(req);
     }
@@ -356,7 +357,7 @@ void delete_records_fail(struct partition *p, enum kafka_error error)
 
 void delete_records_check(const struct partition *p)
 {
-    ASSERT(IMPLIES(!list_empty(&p->retention.deletes_done), p->turn_queued));
+    ASSERT(IMPLIES(!list_empty(&p->retention.deletes_done), p->turn.queued));
     ASSERT(IMPLIES(partition_is_closed(p), list_empty(&p->retention.deletes)));
 }
 
@@ -411,8 +412,8 @@ static bool active_expired(const struct partition *p,
                            struct retention_limits limits)
 {
     if (flush_state(&p->flush)->position == 0 ||
-        flush_state(&p->flush)->next.v != p->end.v ||
-        p->high_watermark.v != p->end.v) {
+        flush_state(&p->flush)->next.v != p->log.end.v ||
+        p->log.high_watermark.v != p->log.end.v) {
         return false;
     }
     struct segment s =
@@ -426,7 +427,7 @@ static kafka_offset start_within(const struct partition *p,
                                  struct retention_limits limits)
 {
     uint64_t size = (uint64_t)partition_size_bytes(p);
-    kafka_offset start = p->log_start;
+    kafka_offset start = p->log.start;
     bool all = true;
     for (size_t i = 0; i < segments_closed_count(&p->segments) && all; i++) {
         const struct segment *s = &segments_closed(&p->segments)[i];
@@ -439,7 +440,7 @@ static kafka_offset start_within(const struct partition *p,
             start = behind.v > start.v ? behind : start;
         }
     }
-    return all && active_expired(p, limits) ? p->end : start;
+    return all && active_expired(p, limits) ? p->log.end : start;
 }
 
 kafka_offset retention_start(const struct partition *p)
@@ -466,8 +467,8 @@ static void retain(struct partition *p)
     kafka_offset start = partition_tier_list(p)->count > 0
                              ? tier_leader_retention(p)
                              : retention_start(p);
-    ASSERT(start.v >= p->log_start.v && start.v <= p->end.v);
-    if (start.v > p->log_start.v &&
+    ASSERT(start.v >= p->log.start.v && start.v <= p->log.end.v);
+    if (start.v > p->log.start.v &&
         propose_log_start(p, start, &index) == ERR_OK) {
         log_info("partition",
                  "%s: retention advances the log start offset to %lld", p->name,
@@ -498,7 +499,7 @@ static enum err propose_forget(struct partition *p, uint64_t before_ms,
     enum err status = propose_control(p, CONTROL_FORGET, body, size, &index);
     if (status == ERR_OK) {
         p->retention.forget_index = index;
-        p->retention.forget_term = p->led_term;
+        p->retention.forget_term = p->leadership.led_term;
     }
     mem_free(body);
     mem_free(expired);
@@ -520,8 +521,8 @@ static uint64_t ms_ago(const struct partition *p, uint64_t ms)
  * name the same producers. */
 static bool is_forgetting(const struct partition *p)
 {
-    return p->retention.forget_term.v == p->led_term.v &&
-           p->retention.forget_index.v > p->applied.v;
+    return p->retention.forget_term.v == p->leadership.led_term.v &&
+           p->retention.forget_index.v > p->log.applied.v;
 }
 
 void forget_producers_turn(struct partition *p)

@@ -220,10 +220,10 @@ void flush_forget_state(struct partition *p)
 static void reset(struct partition *p)
 {
     partition_stop_jobs(p);
-    while (ring_count(&p->ring) > 0) {
-        ring_pop_back(&p->ring);
+    while (ring_count(&p->log.ring) > 0) {
+        ring_pop_back(&p->log.ring);
     }
-    epochs_free(&p->epochs);
+    epochs_free(&p->log.epochs);
     flush_forget_state(p);
     corruption_free(p);
     aborted_free(&p->aborted);
@@ -235,7 +235,7 @@ static void reset(struct partition *p)
     recycle_give_up(p);
     erasure_reset(p);
     p->flush.dir_made = false;
-    p->log_start.v = 0;
+    p->log.start.v = 0;
     tier_list_free(&p->tier.list);
 }
 
@@ -248,15 +248,15 @@ static enum err restore(struct partition *p, log_index settled,
     p->flush.state.index = settled;
     if (size > 0) {
         status = settled_decode(blob, size, term, &p->flush.state,
-                                &p->log_start, &p->epochs, &p->tier.list);
+                                &p->log.start, &p->log.epochs, &p->tier.list);
     }
     p->flush.state.first_stored_ms = env_wall_ms(p->env);
-    p->flush.log_start = p->log_start;
+    p->flush.log_start = p->log.start;
     tier_list_copy(&p->flush.tier, &p->tier.list);
-    p->last = p->applied = settled;
+    p->log.last = p->log.applied = settled;
     mirror_restore(p, &p->flush.state.mirror);
-    p->end = p->high_watermark = p->flush.state.next;
-    p->end_bytes = p->applied_bytes = p->flush.state.bytes;
+    p->log.end = p->log.high_watermark = p->flush.state.next;
+    p->log.end_bytes = p->log.applied_bytes = p->flush.state.bytes;
     return status == ERR_OK ? replica_files_take(p, size == 0) : status;
 }
 
@@ -359,7 +359,7 @@ static int64_t batch_time(const struct log_entry *e, const struct settle *s)
  * levels could not tell their followers. */
 static void plan_anew(struct partition *p, struct settle *s)
 {
-    if (bypass_last_index(&p->bypass).v > p->applied.v) {
+    if (bypass_last_index(&p->bypass).v > p->log.applied.v) {
         return; /* more than this job has is in the old segment alone */
     }
     bool no_files = s->from.slots == 0 && s->from.next.v > 0;
@@ -372,7 +372,7 @@ static void plan_anew(struct partition *p, struct settle *s)
     }
     for (size_t i = 0; i < s->n_entries; i++) {
         const struct log_entry *e =
-            ring_at(&p->ring, ring_find(&p->ring, s->entries[i].index));
+            ring_at(&p->log.ring, ring_find(&p->log.ring, s->entries[i].index));
         if (e->type != ENTRY_DATA) {
             continue;
         }
@@ -402,7 +402,7 @@ bool settle_would_roll(struct partition *p, const struct log_entry *e,
     return position + e->size > segment_bytes_max(p) ||
            rolls_early(p, position) ||
            closes_by_age(p, e, p->flush.state.base,
-                         time - (first >= 0 ? first : now), p->log_start);
+                         time - (first >= 0 ? first : now), p->log.start);
 }
 
 /* Where segments begin: decided here, so that the worker only writes. */
@@ -422,7 +422,7 @@ static void plan_rolls(struct partition *p, struct settle *s)
     for (size_t i = s->n_gone; i < s->n_entries; i++) {
         struct settle_entry *e = &s->entries[i];
         const struct log_entry *in =
-            ring_at(&p->ring, ring_find(&p->ring, e->index));
+            ring_at(&p->log.ring, ring_find(&p->log.ring, e->index));
         if (e->type == ENTRY_CONTROL &&
             control_log_start(e->payload, e->size).v > start.v) {
             start = control_log_start(e->payload, e->size);
@@ -460,13 +460,13 @@ static kafka_offset aborted_from(const struct partition *p,
 
 static void plan_entries(struct partition *p, struct settle *s)
 {
-    s->n_entries = (size_t)(p->applied.v - p->flush.state.index.v);
+    s->n_entries = (size_t)(p->log.applied.v - p->flush.state.index.v);
     s->entries = mem_zalloc(s->n_entries * sizeof *s->entries);
     for (size_t i = 0; i < s->n_entries; i++) {
         log_index index = {p->flush.state.index.v + 1 + i};
-        uint32_t at = ring_find(&p->ring, index);
-        ASSERT(at < ring_count(&p->ring)); /* not settled: in memory */
-        const struct log_entry *e = ring_at(&p->ring, at);
+        uint32_t at = ring_find(&p->log.ring, index);
+        ASSERT(at < ring_count(&p->log.ring)); /* not settled: in memory */
+        const struct log_entry *e = ring_at(&p->log.ring, at);
         struct group_entry view = ring_view(p, at);
         s->entries[i] = (struct settle_entry){
             .index = index,
@@ -511,7 +511,7 @@ static void plan_costs(const struct partition *p, const struct settle *s,
     }
     if (!s->anew) {
         job->bytes -= prewritten_bytes(&s->prewritten, s->from.position,
-                                       p->applied_bytes - s->from.bytes);
+                                       p->log.applied_bytes - s->from.bytes);
     }
     job->frees = s->anew || (segments_closed_count(&p->segments) > 0 &&
                              partition_segment_at(p, 1).base.v <=
@@ -566,7 +566,7 @@ static void flush_resume(struct partition *p)
 bool settle_begin(void *sm, struct settle_job *job)
 {
     struct partition *p = sm;
-    if (p->applied.v == p->flush.state.index.v) {
+    if (p->log.applied.v == p->flush.state.index.v) {
         files_cancel(p, JOB_FLUSH);
         return false;
     }
@@ -576,7 +576,7 @@ bool settle_begin(void *sm, struct settle_job *job)
     struct settle_context *c = mem_zalloc(sizeof *c);
     struct settle *s = &c->settle;
     c->partition = p;
-    c->log_start = p->log_start;
+    c->log_start = p->log.start;
     tier_list_copy(&c->tier, &p->tier.list);
     s->env = p->env;
     s->dir = p->dir;
@@ -606,14 +606,14 @@ bool settle_begin(void *sm, struct settle_job *job)
     for (size_t i = 0; i < s->n_closed_before; i++) {
         s->closed[i] = segments_closed(&p->segments)[i];
     }
-    epochs_append_all(&c->epochs, &p->epochs);
+    epochs_append_all(&c->epochs, &p->log.epochs);
     if (s->from.slots > 0 && !s->anew) {
         struct file_key key = {p->number, s->from.base.v, log_kind(s), 0};
         file_cache_take(p->shard->files, &key, &s->log);
         key.kind = FILE_SIDE_FLUSH;
         file_cache_take(p->shard->files, &key, &s->side);
     }
-    job->upto = p->applied;
+    job->upto = p->log.applied;
     ASSERT(job->upto.v > p->flush.state.index.v);
     plan_costs(p, s, job);
     job->new_dir = s->make_dir ? s->dir : NULL;

@@ -128,7 +128,7 @@ enum err stranded_save(const struct partition *p)
     }
     segment_path(path, p->dir, state->base.v, "side");
     enum err e = read_last_entry(p->env, path, &last);
-    if (e == ERR_OK && side_last_offset(&last).v >= p->end.v) {
+    if (e == ERR_OK && side_last_offset(&last).v >= p->log.end.v) {
         e = save_up_to(p, &last);
     }
     if (e == ERR_OK || e == ERR_NOT_FOUND) {

@@ -82,11 +82,12 @@ static bool place_entries(struct partition *p, struct bypass_run *run)
 {
     for (uint32_t k = 0; k < run->n_entries; k++) {
         struct bypass_entry *entry = &run->entries[k];
-        uint32_t at = ring_find(&p->ring, entry->index);
-        if (at == ring_count(&p->ring) || entry->index.v <= p->applied.v) {
+        uint32_t at = ring_find(&p->log.ring, entry->index);
+        if (at == ring_count(&p->log.ring) ||
+            entry->index.v <= p->log.applied.v) {
             return false;
         }
-        const struct log_entry *e = ring_at(&p->ring, at);
+        const struct log_entry *e = ring_at(&p->log.ring, at);
         if (e->term.v != entry->term.v || e->type != ENTRY_DATA) {
             return false;
         }
@@ -118,13 +119,13 @@ static void collect_pieces(const struct partition *p, struct bypass_run *run,
                            uint32_t last)
 {
     uint32_t at = last;
-    while (position_of(p, ring_at(&p->ring, at)->bytes) > run->from) {
+    while (position_of(p, ring_at(&p->log.ring, at)->bytes) > run->from) {
         ASSERT(at > 0);
         at--;
     }
     run->pieces = mem_alloc((last - at + 1) * sizeof *run->pieces);
     for (; at <= last; at++) {
-        const struct log_entry *e = ring_at(&p->ring, at);
+        const struct log_entry *e = ring_at(&p->log.ring, at);
         if (e->type != ENTRY_DATA) {
             continue;
         }
@@ -169,7 +170,7 @@ bool bypass_begin(void *sm, struct bypass_run *run)
     }
     p->bypass.last = run->entries[run->n_entries - 1].index;
     p->bypass.end = run->to;
-    collect_pieces(p, run, ring_find(&p->ring, p->bypass.last));
+    collect_pieces(p, run, ring_find(&p->log.ring, p->bypass.last));
     plan_allocation(p, run);
     run->cached = page_cache_takes_writes(&p->cache);
     segment_path(run->path, p->dir, flushed->base.v, "log");
@@ -187,7 +188,7 @@ void bypass_flush_begins(struct partition *p, bool may_end_segment)
 {
     p->bypass.wanted = false;
     p->bypass.paused = may_end_segment;
-    p->bypass.flush_end = position_of(p, p->applied_bytes);
+    p->bypass.flush_end = position_of(p, p->log.applied_bytes);
 }
 
 void bypass_flush_ended(struct partition *p)
@@ -221,7 +222,7 @@ void bypass_invalidate(struct partition *p)
 
 void bypass_truncated(struct partition *p, log_index first)
 {
-    ranges_cut(&p->bypass.prewritten, position_of(p, p->end_bytes));
+    ranges_cut(&p->bypass.prewritten, position_of(p, p->log.end_bytes));
     if (p->bypass.last.v >= first.v) {
         p->bypass.last.v = first.v - 1;
     }
@@ -237,5 +238,5 @@ uint64_t bypass_needed_bytes(const struct partition *p)
 
 uint64_t bypass_bytes_in_use(const struct partition *p)
 {
-    return block_ceiling(most(p->bypass.end, position_of(p, p->end_bytes)));
+    return block_ceiling(most(p->bypass.end, position_of(p, p->log.end_bytes)));
 }

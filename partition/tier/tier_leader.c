@@ -55,7 +55,7 @@ static bool propose(struct tier_leader *l, struct tier_change *change)
         env_timer_start(&l->timer, PROPOSE_RETRY_MS);
         return false;
     }
-    l->proposed = p->last;
+    l->proposed = p->log.last;
     return true;
 }
 
@@ -109,7 +109,7 @@ static bool keeps_compacted(const struct partition *p)
 static struct tier_backlog backlog(const struct partition *p)
 {
     uint64_t flushed = flush_state(&p->flush)->bytes;
-    uint64_t unflushed = p->applied_bytes - flushed;
+    uint64_t unflushed = p->log.applied_bytes - flushed;
     uint64_t pending = tier_pending_bytes(p);
     return (struct tier_backlog){
         .now_ms = env_now_ms(p->env),
@@ -388,11 +388,11 @@ static void step(struct tier_leader *l)
 {
     struct partition *p = l->partition;
     tier_schedule_observe(&l->schedule,
-                          partition_tiered_end(p).v < p->high_watermark.v,
+                          partition_tiered_end(p).v < p->log.high_watermark.v,
                           env_now_ms(p->env));
     if (p->config.retention_ms >= 0 || p->config.retention_bytes >= 0 ||
-        p->log_start.v > 0) {
-        tier_path_follow(p, &l->oldest, p->log_start);
+        p->log.start.v > 0) {
+        tier_path_follow(p, &l->oldest, p->log.start);
     }
     tier_fault_forget_unlisted(p);
     if (switch_off(l) || rewind_list(l) || commit_upload(l) ||
@@ -409,7 +409,7 @@ static bool should_lead(const struct partition *p)
 {
     const struct tier_leader *l = p->tier.leader;
     return (p->config.tier.enabled || partition_tier_list(p)->count > 0 ||
-            (l != NULL && p->applied.v < l->proposed.v)) &&
+            (l != NULL && p->log.applied.v < l->proposed.v)) &&
            p->life == PARTITION_OPEN && partition_role(p).ready;
 }
 
@@ -422,7 +422,7 @@ static void leader_begin(struct partition *p)
 {
     struct tier_leader *l = p->tier.leader = mem_zalloc(sizeof *l);
     l->partition = p;
-    l->term = p->led_term;
+    l->term = p->leadership.led_term;
     l->woken = true;
     env_timer_init(p->env, &l->timer, timer_fired, p);
     tier_loss_begin(p, &l->loss);
@@ -450,7 +450,9 @@ static void leader_end(struct tier_leader *l)
 static struct tier_leader *current(const struct partition *p)
 {
     struct tier_leader *l = p->tier.leader;
-    return l != NULL && should_lead(p) && l->term.v == p->led_term.v ? l : NULL;
+    return l != NULL && should_lead(p) && l->term.v == p->leadership.led_term.v
+               ? l
+               : NULL;
 }
 
 void tier_leader_wake(struct partition *p)
@@ -475,7 +477,7 @@ void tier_leader_turn(struct partition *p)
     if (l == NULL || !l->woken) {
         return;
     }
-    if (p->applied.v >= l->proposed.v) {
+    if (p->log.applied.v >= l->proposed.v) {
         l->woken = false;
         step(l);
     } else if (p->shard->tier.waiting.next == &l->waiting) {
@@ -509,7 +511,7 @@ bool partition_tier_is_pending(const struct partition *p, uint64_t nonce)
     if (l == NULL) {
         return false;
     }
-    bool proposing = p->applied.v < l->proposed.v;
+    bool proposing = p->log.applied.v < l->proposed.v;
     return (l->nonce == nonce &&
             (l->upload != NULL || l->has_result || proposing)) ||
            tier_rebuild_is_pending(l->rebuild, nonce, proposing);

@@ -22,15 +22,15 @@ static void set_lost(struct tier_loss *l, kafka_offset from)
  * One replica uploads all of a compacted range. */
 static kafka_offset rewind_start(const struct partition *p, kafka_offset from)
 {
-    bool all = partition_local_start(p).v == p->log_start.v &&
+    bool all = partition_local_start(p).v == p->log.start.v &&
                from.v < tier_compacted_end(p).v;
-    return all ? p->log_start : tier_later(from, p->log_start);
+    return all ? p->log.start : tier_later(from, p->log.start);
 }
 
 void tier_loss_note(struct tier_loss *l, kafka_offset base, kafka_offset end)
 {
     struct partition *p = l->partition;
-    if (tier_later(base, p->log_start).v >= end.v) {
+    if (tier_later(base, p->log.start).v >= end.v) {
         return;
     }
     kafka_offset from = rewind_start(p, base);
@@ -52,7 +52,7 @@ static void avoid_mixed_sources(struct tier_loss *l)
     struct partition *p = l->partition;
     l->rewritten = partition_rewritten(p);
     if (partition_tiered_end(p).v < tier_compacted_end(p).v) {
-        tier_loss_note(l, p->log_start, partition_tiered_end(p));
+        tier_loss_note(l, p->log.start, partition_tiered_end(p));
     }
 }
 
@@ -92,12 +92,12 @@ bool tier_loss_next_rewind(struct tier_loss *l, bool can_upload,
     if (l->rewritten != partition_rewritten(p)) { /* by a repair */
         avoid_mixed_sources(l);
     }
-    if (l->lost.v >= 0 && l->lost.v < p->log_start.v) {
-        l->lost = p->log_start;
+    if (l->lost.v >= 0 && l->lost.v < p->log.start.v) {
+        l->lost = p->log.start;
     }
     const struct tier_entry *e =
         tier_entries_find(list->entries, list->count, l->lost);
-    bool is_local = e != NULL && tier_list_is_local(list, e, p->log_start);
+    bool is_local = e != NULL && tier_list_is_local(list, e, p->log.start);
     if (e == NULL || l->lost.v < partition_local_start(p).v ||
         !(is_local || tier_entry_is_page(e))) {
         set_lost(l, (kafka_offset){-1});

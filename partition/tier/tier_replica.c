@@ -9,12 +9,12 @@ const struct tier_list *partition_tier_list(const struct partition *p)
 
 kafka_offset partition_local_start(const struct partition *p)
 {
-    return tier_list_local_start(&p->tier.list, p->log_start);
+    return tier_list_local_start(&p->tier.list, p->log.start);
 }
 
 kafka_offset partition_tiered_end(const struct partition *p)
 {
-    return tier_list_end(&p->tier.list, p->log_start);
+    return tier_list_end(&p->tier.list, p->log.start);
 }
 
 uint32_t partition_tier_rewinds(const struct partition *p)

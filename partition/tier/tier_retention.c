@@ -7,12 +7,12 @@
 uint64_t tier_pending_bytes(const struct partition *p)
 {
     const struct tier_list *list = partition_tier_list(p);
-    if (partition_tiered_end(p).v == p->high_watermark.v) {
+    if (partition_tiered_end(p).v == p->log.high_watermark.v) {
         return 0;
     }
-    uint64_t local =
-        (uint64_t)partition_size_bytes(p) - (p->end_bytes - p->applied_bytes);
-    uint64_t after_list = p->applied_bytes - list->log_bytes;
+    uint64_t local = (uint64_t)partition_size_bytes(p) -
+                     (p->log.end_bytes - p->log.applied_bytes);
+    uint64_t after_list = p->log.applied_bytes - list->log_bytes;
     return list->count > 0 && after_list < local ? after_list : local;
 }
 
@@ -32,14 +32,14 @@ void tier_measure(const struct partition *p, const struct tier_path *oldest,
 {
     const struct tier_entry *entries = partition_tier_list(p)->entries, *first;
     uint32_t count = partition_tier_list(p)->count;
-    while ((first = tier_entries_find(entries, count, p->log_start)) != NULL) {
+    while ((first = tier_entries_find(entries, count, p->log.start)) != NULL) {
         for (const struct tier_entry *e = first + 1; e < entries + count; e++) {
             status->remote_bytes += e->bytes;
             status->remote_objects += tier_entry_objects(e);
         }
         const struct tier_page *page = tier_path_page(oldest, first);
         if (page == NULL) {
-            add_estimate(first, p->log_start, status);
+            add_estimate(first, p->log.start, status);
             return;
         }
         entries = page->entries;
@@ -53,7 +53,7 @@ static bool has_expired(const struct partition *p, const struct tier_entry *e,
                         uint64_t newer)
 {
     const struct partition_config *c = &p->config;
-    return e->end.v <= p->log_start.v ||
+    return e->end.v <= p->log.start.v ||
            (c->retention_bytes >= 0 && newer >= (uint64_t)c->retention_bytes) ||
            (c->retention_ms >= 0 &&
             expiry_age_ms(env_expiry_time(p->env), e->retention_time_ms) >
@@ -65,7 +65,7 @@ kafka_offset tier_total_retention(const struct partition *p,
 {
     const struct tier_entry *e = partition_tier_list(p)->entries;
     uint32_t left = partition_tier_list(p)->count;
-    kafka_offset start = p->log_start;
+    kafka_offset start = p->log.start;
     uint64_t size = tier_pending_bytes(p); /* of the log from `e` on */
     for (uint32_t i = 0; i < left; i++) {
         size += e[i].bytes;
@@ -98,14 +98,14 @@ void tier_each_retention_time(
 {
     const struct tier_entry *entries = partition_tier_list(p)->entries, *first;
     uint32_t count = partition_tier_list(p)->count;
-    while ((first = tier_entries_find(entries, count, p->log_start)) != NULL) {
+    while ((first = tier_entries_find(entries, count, p->log.start)) != NULL) {
         for (const struct tier_entry *e = first + 1; e < entries + count; e++) {
             cb(arg, e->retention_time_ms, e->end);
         }
         const struct tier_page *page = tier_path_page(oldest, first);
         if (page == NULL) {
             /* A page's time includes its expired entries. */
-            if (!tier_entry_is_page(first) || first->base.v >= p->log_start.v) {
+            if (!tier_entry_is_page(first) || first->base.v >= p->log.start.v) {
                 cb(arg, first->retention_time_ms, first->end);
             }
             return;
@@ -133,7 +133,7 @@ kafka_offset tier_local_retention(struct partition *p)
 {
     const struct tier_config *c = &p->config.tier;
     if (tier_needs_space(p)) {
-        return p->high_watermark;
+        return p->log.high_watermark;
     }
     kafka_offset least = tier_intact_start(p);
     kafka_offset start = retention_local_start(p);

@@ -48,8 +48,8 @@ static bool is_obsolete(const struct tier_upload *u)
 {
     const struct partition *p = u->partition;
     return u->cancelled || partition_is_closed(p) ||
-           p->led_term.v != u->entry->term.v ||
-           p->log_start.v > u->entry->end.v ||
+           p->leadership.led_term.v != u->entry->term.v ||
+           p->log.start.v > u->entry->end.v ||
            partition_rewritten(p) != u->rewritten;
 }
 
@@ -184,7 +184,7 @@ static void aborted_found(struct aborted_search *search)
     }
     struct tier_object_info info = {
         .name = u->partition->name,
-        .log_start = u->partition->log_start,
+        .log_start = u->partition->log.start,
         .aborted = found->count > 0 ? found->items + found->from : NULL,
         .n_aborted = found->count};
     tier_builder_finish(&u->builder, &info, e, &u->footer);
@@ -323,7 +323,7 @@ struct tier_upload *tier_upload_start(struct partition *p,
                              p->id.partition},
                   .base = partition_tiered_end(p),
                   .end = partition_tiered_end(p),
-                  .term = p->led_term,
+                  .term = p->leadership.led_term,
                   .nonce = options->nonce}};
     u->entry = &u->result.change.entry;
     partition_ref(p);

@@ -253,8 +253,8 @@ static void search_done(struct env_work *work);
 /* Markers from this offset on are in memory. */
 static kafka_offset memory_from(const struct partition *p)
 {
-    return ring_count(&p->ring) > 0 ? ring_at(&p->ring, 0)->base_offset
-                                    : p->high_watermark;
+    return ring_count(&p->log.ring) > 0 ? ring_at(&p->log.ring, 0)->base_offset
+                                        : p->log.high_watermark;
 }
 
 /* Whether the search at `offset` must read a segment index. For a compacted

@@ -34,7 +34,7 @@ static void append_roll_marker(struct partition *p, const char *reason)
     const uint8_t *batch;
     size_t size;
     log_index index;
-    kafka_offset offset = p->end;
+    kafka_offset offset = p->log.end;
     control_batch_make(&builder, ROLL_MARKER_PRODUCER_ID, 0,
                        &(struct control_batch){.type = CONTROL_COMMIT}, -1,
                        &batch, &size);
@@ -60,7 +60,7 @@ static bool may_append(struct partition *p)
            mirror_check_write(p) == KAFKA_NONE &&
            group_level(p->group) >= LEVEL_TRANSACTIONS &&
            (p->erasure.marker.v <= flush_state(&p->flush)->index.v ||
-            p->erasure.marker.v > p->last.v);
+            p->erasure.marker.v > p->log.last.v);
 }
 
 static bool has_only_roll_marker(const struct log_state *active)
@@ -74,7 +74,7 @@ static bool has_only_roll_marker(const struct log_state *active)
 static bool may_close_by_itself(const struct partition *p)
 {
     const struct log_state *active = flush_state(&p->flush);
-    return active->next.v != p->end.v &&
+    return active->next.v != p->log.end.v &&
            clocks_agree(active->first_timestamp, log_state_first_ms(active));
 }
 
@@ -136,7 +136,7 @@ void erasure_reset(struct partition *p)
 static void flush_empty_log(struct partition *p)
 {
     struct erasure *e = &p->erasure;
-    if (!is_enabled(p) || p->log_start.v < p->end.v) {
+    if (!is_enabled(p) || p->log.start.v < p->log.end.v) {
         e->had_records = true;
         e->empty_due_ms = 0;
     } else if (e->had_records || (e->empty_due_ms == 0 && is_due(p))) {
@@ -152,7 +152,7 @@ void erasure_maintain(struct partition *p)
 {
     track_first_segment(p);
     flush_empty_log(p);
-    if (p->log_start.v == p->end.v) {
+    if (p->log.start.v == p->log.end.v) {
         return;
     }
     if (is_due(p) && segments_closed_count(&p->segments) == 0 &&

@@ -38,7 +38,7 @@ static struct future_timestamps search(const struct partition *p)
     bool expires = c->cleanup_delete && c->retention_ms >= 0 &&
                    mirror_check_write(p) == KAFKA_NONE;
     bool has_min_lag = c->cleanup_compact && c->min_compaction_lag_ms > 0;
-    kafka_offset start = p->log_start;
+    kafka_offset start = p->log.start;
     if (expires && partition_tier_list(p)->count > 0) {
         tier_leader_each_retention_time(p, add, &s);
         kafka_offset uploaded = partition_tiered_end(p);

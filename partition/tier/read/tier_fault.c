@@ -60,7 +60,7 @@ static void clip(struct partition *p, kafka_offset base, kafka_offset end)
 void tier_fault_forget_unlisted(struct partition *p)
 {
     if (p->tier_reads.fault != NULL) {
-        clip(p, p->log_start, partition_tiered_end(p));
+        clip(p, p->log.start, partition_tiered_end(p));
     }
 }
 
@@ -95,8 +95,8 @@ static void add(struct partition *p, struct tier_range range, uint64_t wait_ms)
         f = p->tier_reads.fault = mem_zalloc(sizeof *f);
         env_timer_init(p->env, &f->timer, recheck, p);
     }
-    if (range.base.v < p->log_start.v) {
-        range.base = p->log_start;
+    if (range.base.v < p->log.start.v) {
+        range.base = p->log.start;
     }
     bool is_first =
         f->faults.count == 0 || range.base.v < f->faults.ranges[0].base.v;
@@ -111,7 +111,7 @@ static void add(struct partition *p, struct tier_range range, uint64_t wait_ms)
 void tier_fault_note(struct partition *p, kafka_offset base, kafka_offset end,
                      const char *key, const char *condition)
 {
-    if (end.v <= p->log_start.v || partition_is_closed(p)) {
+    if (end.v <= p->log.start.v || partition_is_closed(p)) {
         return;
     }
     add(p, (struct tier_range){base, end}, RECHECK_MS);
@@ -133,7 +133,7 @@ void tier_fault_note(struct partition *p, kafka_offset base, kafka_offset end,
 void tier_fault_adopt(struct partition *p, const struct tier_faults *faults)
 {
     for (uint32_t i = 0; i < faults->count; i++) {
-        if (faults->ranges[i].end.v > p->log_start.v) {
+        if (faults->ranges[i].end.v > p->log.start.v) {
             add(p, faults->ranges[i], 0);
         }
     }

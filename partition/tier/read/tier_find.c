@@ -126,8 +126,8 @@ enum err tier_find_now(struct partition *p, struct tier_find *f)
     f->entry = (struct tier_entry){0};
     f->chunk = NULL;
     f->status = partition_is_closed(p) ? ERR_CLOSED : ERR_NOT_FOUND;
-    if (f->offset.v < p->log_start.v) {
-        f->offset = p->log_start;
+    if (f->offset.v < p->log.start.v) {
+        f->offset = p->log.start;
     }
     while (f->status == ERR_NOT_FOUND) {
         f->offset = f->skips_gaps ? tier_gap_end(p, f->offset) : f->offset;

@@ -94,8 +94,8 @@ void tier_rebuild_note(struct tier_rebuild *r, const struct tier_entry *page,
         r->sources.topics[i] = sources[i];
         r->sources.n = i + 1;
     }
-    if (page->end.v > r->partition->log_start.v) {
-        enqueue(r, tier_later(page->base, r->partition->log_start));
+    if (page->end.v > r->partition->log.start.v) {
+        enqueue(r, tier_later(page->base, r->partition->log.start));
     }
 }
 
@@ -308,7 +308,7 @@ static void descended(void *arg)
     job->sources = job->owner->sources;
     job->scan.topics = job->sources.topics;
     job->scan.n_topics = job->owner->searched_store ? 0 : job->sources.n;
-    job->scan.start = job->partition->log_start;
+    job->scan.start = job->partition->log.start;
     tier_scan_page(&job->scan);
 }
 
@@ -339,7 +339,7 @@ static void job_start(struct tier_rebuild *r, kafka_offset offset)
     job->next =
         (struct tier_entry){.origin = {config->cluster, config->generation,
                                        p->id.topic, p->id.partition},
-                            .term = p->led_term,
+                            .term = p->leadership.led_term,
                             .nonce = r->first_nonce};
     job->scan.cb = scanned;
     job->scan.arg = job->scan.requests.arg = job;
@@ -363,7 +363,7 @@ bool tier_rebuild_step(struct tier_rebuild *r, struct tier_change *change)
         job_cancel(r->job);
     }
     while (r->job == NULL && r->n_queued > 0 && !env_timer_running(&r->pause)) {
-        kafka_offset offset = tier_later(r->queue[0], r->partition->log_start);
+        kafka_offset offset = tier_later(r->queue[0], r->partition->log.start);
         memmove(r->queue, r->queue + 1, --r->n_queued * sizeof *r->queue);
         job_start(r, offset);
     }

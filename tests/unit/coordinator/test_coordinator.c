@@ -1328,9 +1328,9 @@ START_TEST(test_coordinator__groups_expire_in_bounded_steps)
     }
     for (int left = count_groups(); left > 0;) {
         ck_assert_uint_lt(sim_now_ns(w.sim), deadline_ns);
-        int64_t end = w.p->end.v;
+        int64_t end = w.p->log.end.v;
         ck_assert(sim_step(w.sim));
-        ck_assert_int_le(w.p->end.v - end, 2000);
+        ck_assert_int_le(w.p->log.end.v - end, 2000);
         left = count_groups();
     }
     world_end();

@@ -493,11 +493,11 @@ START_TEST(test_compaction__in_memory)
     world_begin(11);
     produce_some(200, KEYS);
     settle_only();
-    uint32_t in_memory = w.p->ring.count;
+    uint32_t in_memory = w.p->log.ring.count;
     check_table();
     int records = reading.records;
     compact_all();
-    ck_assert_uint_eq(w.p->ring.count, in_memory);
+    ck_assert_uint_eq(w.p->log.ring.count, in_memory);
     check_table();
     ck_assert_int_gt(w.p->segments.compacted.v, 0);
     ck_assert_int_eq(reading.twice, 0);

@@ -119,7 +119,7 @@ START_TEST(test_erasure__trimmed_idle_partition)
     expect_no_more_writes();
 
     restart_running();
-    ck_assert_int_eq(leader()->p->end.v, producer.value + (_i == 0));
+    ck_assert_int_eq(leader()->p->log.end.v, producer.value + (_i == 0));
     ck_assert_uint_eq(segments_closed(&leader()->p->segments)[0].generation, 1);
     expect_readable_from(start);
     end();
@@ -138,7 +138,7 @@ START_TEST(test_erasure__producers_make_the_marker_unnecessary)
         sim_run_for(sim, SIM_S);
     }
     expect_erased_below(20);
-    ck_assert_int_eq(leader()->p->end.v, producer.value);
+    ck_assert_int_eq(leader()->p->log.end.v, producer.value);
     check_replicas();
     end();
 }
@@ -193,7 +193,7 @@ START_TEST(test_erasure__max_compaction_lag_of_idle_partition)
     }
     expect_no_more_writes();
     restart_running();
-    ck_assert_int_eq(leader()->p->end.v, producer.value + 1);
+    ck_assert_int_eq(leader()->p->log.end.v, producer.value + 1);
     end();
 }
 END_TEST
@@ -208,7 +208,7 @@ START_TEST(test_erasure__max_compaction_lag_after_a_future_timestamp)
     ck_assert(produce_until(100, 60));
     producer.later_ms -= AHEAD_MS;
     uint64_t until_ns = sim_now_ns(sim) + 40 * SIM_S;
-    while (leader()->p->end.v == producer.value) { /* until the marker */
+    while (leader()->p->log.end.v == producer.value) { /* until the marker */
         ck_assert_uint_lt(sim_now_ns(sim), until_ns);
         ck_assert(produce_until(producer.n + 1, 60));
         sim_run_for(sim, 5 * SIM_MS);

@@ -569,7 +569,7 @@ START_TEST(test_mirror__state_transfer_carries_it)
     }
     ck_assert_int_eq(copy_next(), COPY_OK);
     sim_run_for(sim, SIM_S);
-    ck_assert_int_gt(ring_at(&leader()->p->ring, 0)->base_offset.v, 0);
+    ck_assert_int_gt(ring_at(&leader()->p->log.ring, 0)->base_offset.v, 0);
     sim_node_restart(nodes[2].sim_node);
     check_all_copying(100, 9);
 }

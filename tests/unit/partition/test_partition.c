@@ -133,7 +133,7 @@ START_TEST(test_partition__fetch_across_segments)
     }
     ck_assert_int_eq(read_all(0, end, 700), 60);
     settle_and_evict();
-    ck_assert_uint_eq(w.p->ring.count, 0);
+    ck_assert_uint_eq(w.p->log.ring.count, 0);
     ck_assert_uint_gt(partition_segment_count(w.p), 3);
     for (int64_t from = 0; from < end; from++) {
         struct fetched f = fetch(from, 1);
@@ -454,12 +454,12 @@ START_TEST(test_partition__truncated_epoch)
     kafka_offset end;
     world_begin(22);
     (void)produce_plain(2, 1, 1);
-    int32_t first = w.p->leader_epoch;
+    int32_t first = w.p->leadership.epoch;
     w.host->hold_commit = true;
     sim_node_call(w.node, 0, call_lead, NULL);
     run();
-    int32_t lost = w.p->leader_epoch;
-    log_index noop = w.p->last;
+    int32_t lost = w.p->leadership.epoch;
+    log_index noop = w.p->log.last;
     sim_node_call(w.node, 0, call_truncate, &noop);
     run();
     (void)produce_plain(1, 1, 1);
@@ -478,7 +478,7 @@ START_TEST(test_partition__role_and_epochs)
     kafka_offset end;
     world_begin(7);
     (void)produce_plain(2, 1, 1);
-    int32_t old = w.p->leader_epoch;
+    int32_t old = w.p->leadership.epoch;
     sim_node_call(w.node, 0, call_follow, NULL);
     run();
     (void)produce(batch_new(1, 1, 1, -1, -1, -1), KAFKA_NOT_LEADER_OR_FOLLOWER);
@@ -501,7 +501,7 @@ START_TEST(test_partition__role_and_epochs)
     sim_node_call(w.node, 0, call_release, NULL);
     run();
     ck_assert_int_eq(produce_plain(3, 1, 1), 2);
-    int32_t now = w.p->leader_epoch;
+    int32_t now = w.p->leadership.epoch;
     ck_assert_int_gt(now, old);
     f = fetch_req(0, 100);
     f.req.current_leader_epoch = old;
@@ -545,7 +545,7 @@ START_TEST(test_partition__role_and_epochs)
     ck_assert_int_eq(f.error, KAFKA_NONE);
     ck_assert_int_eq(f.req.diverging_end.v, 2);
     f = fetch_req(5, 100);
-    f.req.last_fetched_epoch = w.p->leader_epoch + 1;
+    f.req.last_fetched_epoch = w.p->leadership.epoch + 1;
     sim_node_call(w.node, 0, call_fetch, &f);
     run();
     ck_assert_int_eq(f.error, KAFKA_OFFSET_OUT_OF_RANGE);
@@ -685,10 +685,10 @@ START_TEST(test_partition__epoch_of_trimmed_records)
     kafka_offset end;
     world_begin(23);
     (void)produce_plain(5, 1, 1);
-    int32_t read = w.p->leader_epoch;
+    int32_t read = w.p->leadership.epoch;
     sim_node_call(w.node, 0, call_lead, NULL);
     run();
-    ck_assert_int_gt(w.p->leader_epoch, read);
+    ck_assert_int_gt(w.p->leadership.epoch, read);
     ck_assert_int_eq(delete_before(-1).req.low_watermark.v, 5);
     (void)produce_plain(5, 1, 1);
     ck_assert_int_eq(partition_offset_for_epoch(w.p, -1, read, &epoch, &end),
@@ -2070,7 +2070,7 @@ static void call_load_list(struct env *env, void *arg)
     bool frames_good;
     (void)arg;
     ck_assert_int_eq(
-        manifest_load(env, w.p->dir, w.p->log_start, w.p->flush.state.base,
+        manifest_load(env, w.p->dir, w.p->log.start, w.p->flush.state.base,
                       &list, &n, &compacted, &frames_good),
         ERR_OK);
     ck_assert(n > 0 && list[0].base.v == 0);

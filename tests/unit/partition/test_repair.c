@@ -655,7 +655,8 @@ START_TEST(test_repair__a_snapshot_of_producers_behind_an_election)
     crash(first, SIM_KILL);
     sim_node_restart(first->sim_node);
     sim_run_for(sim, 10 * SIM_S);
-    ck_assert_uint_gt(leader()->p->last.v, leader()->p->flush.state.index.v);
+    ck_assert_uint_gt(leader()->p->log.last.v,
+                      leader()->p->flush.state.index.v);
     ck_assert_int_gt(flip_two(leader(), ".producers", sim_prng(sim)), 0);
     sim_node_restart(late->sim_node);
     ck_assert(sim_run_while_not(sim, has_all, late, 60 * SIM_S));

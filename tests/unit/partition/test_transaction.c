@@ -1021,7 +1021,8 @@ START_TEST(test_transaction__reader_gets_to_the_open_one)
     struct fetched f = fetch_committed(open - 1, 1 << 20);
     ck_assert_int_eq(batch_header_read(f.batches, (size_t)f.bytes, &h), ERR_OK);
     ck_assert_int_eq(h.record_count, _i < 2);
-    ck_assert_int_eq(h.leader_epoch, epochs_at(&w.p->epochs, h.base_offset));
+    ck_assert_int_eq(h.leader_epoch,
+                     epochs_at(&w.p->log.epochs, h.base_offset));
     free(f.batches);
     end(8, 0, true);
     ck_assert_int_eq(count_committed(0), 2 + (_i == 0));

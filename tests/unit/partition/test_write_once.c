@@ -463,11 +463,11 @@ END_TEST
 START_TEST(test_last_round__of_large_batches_is_durable)
 {
     struct last_round r = write_last_round(140000);
-    uint64_t before = r.node->p->end_bytes;
+    uint64_t before = r.node->p->log.end_bytes;
     stall(r.node, 50);
     send_to(r.node, 3); /* the last two batches share one segment write */
     sim_run_for(sim, 100 * SIM_MS);
-    uint64_t batch_bytes = (r.node->p->end_bytes - before) / 3;
+    uint64_t batch_bytes = (r.node->p->log.end_bytes - before) / 3;
     crash(r.node, SIM_DROP_ALL);
     ck_assert(sim_disk_flip(r.node->sim_node, r.path,
                             r.position + 3 * batch_bytes - 1, 1));

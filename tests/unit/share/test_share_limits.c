@@ -103,7 +103,7 @@ static void propose_updates(struct env *env, void *partition)
 static bool is_flushed(int broker)
 {
     return world_replica(broker, "t", 0)->flush.state.index.v ==
-           leader()->last.v;
+           leader()->log.last.v;
 }
 
 START_TEST(test_fetch__does_not_scan_a_long_run_of_acknowledgements)
@@ -136,10 +136,10 @@ START_TEST(test_initialize__of_one_group_too_many_writes_nothing)
         ck_assert_int_eq(world_call(SHARE_CALL_INITIALIZE, group, 0, 1, 0),
                          KAFKA_NONE);
     }
-    log_index last = leader()->last;
+    log_index last = leader()->log.last;
     ck_assert_int_eq(world_call(SHARE_CALL_INITIALIZE, "more", 0, 1, 0),
                      KAFKA_GROUP_MAX_SIZE_REACHED);
-    ck_assert_uint_eq(leader()->last.v, last.v);
+    ck_assert_uint_eq(leader()->log.last.v, last.v);
     ck_assert_int_eq(world_call(SHARE_CALL_DELETE, "more", 0, 2, 0),
                      KAFKA_NONE);
     ck_assert_int_eq(world_call(SHARE_CALL_RESET, "g", 0, 2, 0), KAFKA_NONE);

@@ -36,8 +36,9 @@ static void expect_state(void)
 static bool is_flushed(int broker)
 {
     const struct partition *p = world_replica(broker, "t", 0);
-    return p != NULL && p->flush.state.index.v ==
-                            world_replica(world_leader("t", 0), "t", 0)->last.v;
+    return p != NULL &&
+           p->flush.state.index.v ==
+               world_replica(world_leader("t", 0), "t", 0)->log.last.v;
 }
 
 static void await_flush(void)

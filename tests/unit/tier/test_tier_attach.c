@@ -207,7 +207,7 @@ static void check_history(struct node *n)
 START_TEST(test_attach__resumes_after_a_crash)
 {
     const struct partition *p = leader()->p;
-    const log_index *index = _i % 2 == 0 ? &p->last : &p->applied;
+    const log_index *index = _i % 2 == 0 ? &p->log.last : &p->log.applied;
     uint64_t until = index->v + (uint64_t)_i / 2;
     begin_copy(OBJECTS, 0);
     while (index->v < until && !copied) {
@@ -234,7 +234,7 @@ static void call_append_filler(struct env *env, void *arg)
     struct iovec payload = {filler, sizeof filler};
     log_index index;
     (void)env;
-    batch_write_empty(p->end, END - START - 1, -1, filler);
+    batch_write_empty(p->log.end, END - START - 1, -1, filler);
     ck_assert(control_propose_tier(p, &change) == ERR_OK);
     ck_assert(group_propose(p->group, ENTRY_DATA, &payload, 1, &index) ==
               ERR_OK);
