@@ -193,7 +193,6 @@ bool call_is_retriable(int16_t error)
                                      KAFKA_UNKNOWN_TOPIC_ID,
                                      KAFKA_REQUEST_TIMED_OUT,
                                      KAFKA_NOT_ENOUGH_REPLICAS,
-                                     KAFKA_KAFKA_STORAGE_ERROR,
                                      KAFKA_NOT_CONTROLLER,
                                      KAFKA_NOT_COORDINATOR,
                                      KAFKA_COORDINATOR_NOT_AVAILABLE,

@@ -41,6 +41,7 @@ const void *sim_connection_call(struct sim_connection *s, const struct call *c);
  * Returns the status, or 0 if none arrives. */
 int sim_connection_http(struct sim_connection *s, const char *request);
 void sim_connection_close(struct sim_connection *s);
+/* Excludes KAFKA_STORAGE_ERROR, which only a disk fault excuses. */
 bool call_is_retriable(int16_t error);
 
 #endif

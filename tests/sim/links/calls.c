@@ -9,6 +9,13 @@ void keep_waiting(struct linked *w, uint64_t since_ns, const char *what)
     sim_run_for(w->sim, 20 * SIM_MS + waited / 8);
 }
 
+static bool may_retry(const struct site *s, int16_t error)
+{
+    return error == KAFKA_KAFKA_STORAGE_ERROR
+               ? sim_now_ns(s->region->world->sim) < s->storage_errors_until_ns
+               : call_is_retriable(error);
+}
+
 const void *region_call(struct region *r, struct call call)
 {
     struct linked *w = r->world;
@@ -22,8 +29,9 @@ const void *region_call(struct region *r, struct call call)
                 if (error == KAFKA_NONE || error == call.allowed) {
                     return response;
                 }
-                EXPECT(w, call_is_retriable(error), "%s on %c%d failed: %s",
-                       name, r->name, r->next_site, kafka_error_name(error));
+                EXPECT(w, may_retry(&r->sites[r->next_site], error),
+                       "%s on %c%d failed: %s", name, r->name, r->next_site,
+                       kafka_error_name(error));
             }
             r->next_site = (r->next_site + 1) % REGION_BROKERS;
         }

@@ -65,6 +65,7 @@ struct site {
     struct sim_node *node;
     struct broker *broker;
     bool ready;
+    uint64_t storage_errors_until_ns; /* a disk fault excuses them */
     struct sim_connection connection; /* the scenario's */
 };
 

@@ -8,6 +8,8 @@
 #include "tests/sim/links/impl.h"
 
 #define FAULT_MS_MAX 4000
+/* A broker rejects writes until its disk has been well for a while. */
+#define DISK_RECOVERY_NS (15 * SIM_S)
 
 static uint64_t fault_end_ns(struct linked *w)
 {
@@ -217,7 +219,9 @@ static void strike(struct linked *w, struct site *s)
     } else if (kind < 18) {
         sim_node_pause(s->node, fault_end_ns(w));
     } else {
-        sim_disk_stall(s->node, fault_end_ns(w));
+        uint64_t end_ns = fault_end_ns(w);
+        sim_disk_stall(s->node, end_ns);
+        s->storage_errors_until_ns = end_ns + DISK_RECOVERY_NS;
     }
 }
 
