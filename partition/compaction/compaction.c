@@ -267,6 +267,8 @@ static void create_map(struct compaction *k)
 
 static void compaction_begin(struct partition *p, struct expiry_time now)
 {
+    /* A tiered replica reports its compacted range as final otherwise. */
+    ASSERT(p->config.cleanup_compact);
     struct compaction *k = compaction_new(p, compactable(p, now));
     struct compact *c = &k->c;
     c->delete_retention_ms = p->config.delete_retention_ms;
@@ -295,6 +297,8 @@ static void frames_begin(struct partition *p)
 
 static void erasure_begin(struct partition *p)
 {
+    /* Its compacted range may have been reported as final. */
+    ASSERT(!p->config.tier.enabled);
     struct compaction *k = compaction_new(p, 1);
     k->c.log_start = flush_log_start(&p->flush);
     take_producers(p, &k->c);
@@ -505,6 +509,8 @@ static bool read_step(struct compaction *k)
 static void copy_begin(struct compaction *k)
 {
     ASSERT(!k->output_waits && k->at <= k->n_inputs);
+    /* The switch will retire segments, and the list has one set of those. */
+    ASSERT(files_holders(&k->partition->files, JOB_RETIRE) == 0);
     k->phase = COPY;
     k->first = k->at;
     k->c.slot = 0;

@@ -74,6 +74,14 @@ static inline bool files_in_use(const struct file_owner *o, unsigned access)
     return (file_jobs_do(o->held) & access) != 0;
 }
 
+/* Whether no holder keeps the job from beginning. A job that holds nothing
+ * asserts this where it relies on an earlier answer. */
+static inline bool files_still_allow(const struct file_owner *o,
+                                     enum file_job job)
+{
+    return file_conflicts(job, o->held) == 0;
+}
+
 /* Call after changing a listed file in place, even if the write failed. A NULL
  * `segment` means that any segment may have changed. */
 void files_note_rewrite(struct partition *p, const struct segment *segment);

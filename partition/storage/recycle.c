@@ -108,6 +108,7 @@ static void keep_done(struct env_work *work)
     ASSERT(r->n_pending > 0 && r->n_spares < RECYCLE_SPARES_MAX);
     r->n_pending--;
     if (job->status == ERR_OK && job->era == r->era) {
+        ASSERT(files_still_allow(&p->files, JOB_KEEP_SPARES));
         r->spares[r->n_spares++] = (struct spare_file){
             job->base, env_now_ms(p->env) + p->shard->options.recycle_ms};
     } else {
@@ -141,6 +142,7 @@ void recycle_take(struct partition *p, const struct segment *s)
     struct recycling *r = &p->recycling;
     ASSERT(s->generation == 0 &&
            r->n_spares + r->n_pending < RECYCLE_SPARES_MAX);
+    ASSERT(files_still_allow(&p->files, JOB_KEEP_SPARES));
     r->n_pending++;
     file_cache_forget(p->shard->files, p->number, s->base.v);
     files_acquire(p, JOB_RECYCLE);
@@ -164,6 +166,7 @@ void recycle_flush_begins(struct partition *p, struct settle *s)
     if (r->n_spares > 0 && now < r->spares[r->n_spares - 1].until_ms) {
         const struct spare_file *newest = &r->spares[--r->n_spares];
         ASSERT(newest->base.v < s->from.base.v);
+        ASSERT(files_still_allow(&p->files, JOB_KEEP_SPARES));
         s->has_spare = r->has_excess = true;
         s->spare = newest->base;
         r->excess_until_ms = newest->until_ms;
@@ -227,6 +230,8 @@ static void cut_excess(struct partition *p)
         !files_request(p, JOB_CUT, recycle_maintain)) {
         return;
     }
+    /* The WAL bypass may still be writing a run that began earlier. */
+    ASSERT(bypass_bytes_in_use(p) >= bypass_needed_bytes(p));
     files_acquire(p, JOB_CUT);
     job_submit((struct recycle_job){.partition = p,
                                     .base = state->base,

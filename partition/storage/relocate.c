@@ -54,6 +54,7 @@ static uint64_t done_bytes(const struct relocation *r, const char *name)
 void relocation_hold(struct partition *p)
 {
     files_set_held(p, JOB_MOVE, !partition_is_closed(p));
+    recycle_give_up(p);
     recycle_maintain(p); /* now, so that no expired bytes are copied */
 }
 

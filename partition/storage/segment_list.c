@@ -265,6 +265,8 @@ void segments_remove(struct partition *p, const struct segment *segments,
 void segments_expire(struct partition *p, const struct segment *segments,
                      size_t n)
 {
+    ASSERT(
+        !files_in_use(&p->files, FILES_APPEND | FILES_REPLACE | FILES_RECEIVE));
     remove_segments(p, segments, n, REMOVAL_EXPIRED);
 }
 

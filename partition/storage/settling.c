@@ -679,6 +679,9 @@ static void remove_old_snapshot(struct partition *p, log_index old)
 /* None of what was settled before counts any more. */
 static void remove_all(struct partition *p)
 {
+    /* A job that began to build during the flush has not switched yet, and will
+     * find its inputs gone. */
+    ASSERT(!files_in_use(&p->files, FILES_REPLACE | FILES_RECEIVE));
     size_t n = partition_segment_count(p);
     if (n == 0) {
         return;
@@ -726,6 +729,9 @@ void settle_end(void *sm, struct settle_job *job)
     struct partition *p = sm;
     struct settle_context *c = job->arg;
     struct settle *s = &c->settle;
+    /* No restore has run, so the flush has not written to a nameless file. */
+    ASSERT(s->anew || c->awaits_restore || partition_is_closed(p) ||
+           files_still_allow(&p->files, JOB_FLUSH_WRITE));
     file_cache_give(p->shard->files, &s->log);
     file_cache_give(p->shard->files, &s->side);
     if (job->status == ERR_OK) {

@@ -44,6 +44,40 @@ def test_source_files_named_in_pages_exist():
     assert missing == []
 
 
+def conflicts_in_source():
+    """{job: (what it does, what it waits for, whether it ever stops waiting for a peer)}"""
+    source = (REPOSITORY / "partition/files/conflicts.c").read_text()
+    writers = re.search(r"WRITERS = ([^,]+),", source)[1]
+
+    def accesses(text):
+        return set(re.findall("[a-z]+", text.replace("WRITERS", writers).lower()))
+
+    rows = re.findall(r"^ +ROW\((\w+),([^,]+),([^,)]+)([^)]*)\)", source, re.MULTILINE)
+    return {
+        job: (accesses(does), accesses(waits), ".yields" in rest) for job, does, waits, rest in rows
+    }
+
+
+def conflicts_in_readme():
+    def accesses(cell):
+        return set(re.findall("[a-z]+", cell.replace("another job's", "")))
+
+    page = (REPOSITORY / "partition/README.md").read_text()
+    table = page.split("| Does | Waits for |\n")[1].split("\n\n")[0]
+    rows = [row.split("|")[1:-1] for row in table.splitlines()[1:]]
+    return {
+        job: (accesses(does), accesses(waits), "send\\*" in waits)
+        for jobs, _, does, waits in rows
+        for job in re.findall(r"\w+", jobs)
+    }
+
+
+def test_the_table_of_file_conflicts_matches_the_source():
+    header = (REPOSITORY / "partition/files/conflicts.h").read_text()
+    assert set(conflicts_in_source()) == set(re.findall(r"^ +JOB_(\w+),", header, re.MULTILINE))
+    assert conflicts_in_readme() == conflicts_in_source()
+
+
 def broken_tables(text):
     """The first lines of the tables that lack a header, or whose rows differ in width."""
     for table in re.findall(r"(?:^ *\|.*\n)+", text, re.MULTILINE):
