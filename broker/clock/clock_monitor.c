@@ -254,6 +254,7 @@ static void poll_peer(struct peer_clock *peer)
     if (peer->is_calling || peer->is_older_release || now < peer->poll_at_ms) {
         return;
     }
+    ASSERT(!peer->monitor->stopped);
     peer->is_calling = true;
     peer->sent_ms = now;
     peer->poll_at_ms = now + POLL_MS;

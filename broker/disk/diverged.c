@@ -4,6 +4,7 @@
 #include <string.h>
 #include <utlist.h>
 
+#include "base/assert.h"
 #include "base/env/restore/file_restore.h"
 #include "base/log/log.h"
 #include "base/mem.h"
@@ -132,6 +133,7 @@ bool diverged_holds(const struct diverged *d, const struct partition_id *id)
 
 static void replica_free(struct replica *r)
 {
+    ASSERT(!r->moving);
     mem_free(r->from);
     mem_free(r->to);
     mem_free(r);
@@ -164,6 +166,7 @@ static void find_diverged(struct diverged *d)
 /* Returns false if the replica is gone. */
 static bool close_when_flushed(struct broker_shard *s, struct replica *r)
 {
+    ASSERT(r->stage == FLUSHING && r->from == NULL);
     struct shard_partition *sp = NULL;
     HASH_FIND(hh, s->partitions, &r->id, sizeof r->id, sp);
     struct group *g = diverged_group(sp);
@@ -228,6 +231,7 @@ static void move_done(struct env_work *work)
     struct replica *r = work->arg;
     struct broker_shard *s = r->diverged->shard;
     enum err e = r->status;
+    ASSERT(r->moving && r->stage == CLOSING && r->diverged->n_moving > 0);
     r->moving = false;
     r->diverged->n_moving--;
     if (e != ERR_OK) {
@@ -288,6 +292,7 @@ static bool advance(struct broker_shard *s, struct replica *r)
     if (r->stage == EMPTIED) {
         return raft_host_awaits_checkpoint(s->host);
     }
+    ASSERT(r->stage == CLOSING && r->from != NULL);
     if (raft_host_may_open(s->host, &r->id) &&
         !partition_shard_has_dir(s->partitions_of, strrchr(r->from, '/') + 1) &&
         r->diverged->n_moving < MOVES_AT_ONCE) {

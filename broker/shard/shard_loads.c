@@ -60,6 +60,7 @@ static const struct image_topic *topic_of(const struct shard_load *l)
 static void leave(struct shard_load *l)
 {
     struct broker_shard *s = l->sp->shard;
+    ASSERT(!l->cancelled && find(s, &l->creation.id) == l);
     HASH_DEL(s->loads, l);
     atomic_fetch_sub(&s->broker->n_loading, 1);
     env_timer_stop(&l->again);
@@ -67,6 +68,7 @@ static void leave(struct shard_load *l)
 
 static void load_free(struct shard_load *l)
 {
+    ASSERT(!l->working && !env_timer_running(&l->again));
     mem_free(l->name);
     mem_free(l);
 }
@@ -160,6 +162,7 @@ static void load_run(struct env_work *work)
 static void load_done(struct env_work *work)
 {
     struct shard_load *l = work->arg;
+    ASSERT(l->working && l->sp->shard->n_load_jobs > 0);
     l->working = false;
     l->sp->shard->n_load_jobs--;
     if (l->cancelled) {
@@ -178,6 +181,7 @@ static void try_start(struct shard_load *l)
 {
     struct shard_partition *sp = l->sp;
     struct broker_shard *s = sp->shard;
+    ASSERT(!l->working && !l->cancelled);
     /* The Raft group may call back while it starts. */
     HASH_ADD(hh, s->partitions, id, sizeof sp->id, sp);
     enum err e = partition_start(l->partition, &l->creation, &l->config);

@@ -19,6 +19,7 @@ static void woken(void *arg)
     uint32_t i = (uint32_t)(slot - set->slots);
     ASSERT((set->watched[i / WORD_BITS] & bit_of(i)) != 0);
     set->watched[i / WORD_BITS] &= ~bit_of(i);
+    ASSERT(set->n_watched > 0);
     set->n_watched--;
     if (set->wake != NULL) {
         set->wake(set->arg);
@@ -65,6 +66,7 @@ void share_watch_set_free(struct share_watch_set *set)
         share_watch_leave(&set->slots[i].watcher);
     }
     if (!set->in_arena) {
+        ASSERT(set->shard->shares->n_watch_slots >= set->n);
         set->shard->shares->n_watch_slots -= set->n;
         mem_free(set);
     }
@@ -78,6 +80,7 @@ struct share_watch_set *share_watch_set_take(struct broker_shard *s,
     if (set == NULL) {
         return NULL;
     }
+    ASSERT(set->wake == NULL && !set->in_arena);
     HASH_DEL(s->shares->kept_sets, set);
     if (set->image.v != image_version(s->image).v) {
         share_watch_set_free(set);
@@ -108,6 +111,7 @@ bool share_watch_set_join(struct share_watch_set *set, uint32_t i,
     }
     set->n_watched += (set->watched[i / WORD_BITS] & bit_of(i)) == 0;
     set->watched[i / WORD_BITS] |= bit_of(i);
+    ASSERT(set->n_watched <= set->n);
     return true;
 }
 

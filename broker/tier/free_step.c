@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "base/assert.h"
 #include "base/mem.h"
 #include "broker/broker_impl.h"
 #include "metadata/tier/owner_keys.h"
@@ -30,6 +31,7 @@ static void finish(struct free_step *f, enum free_outcome outcome,
 static void submit(struct free_step *f, struct object_request *slot,
                    struct object_request request)
 {
+    ASSERT(f->in_flight == NULL);
     if (f->cancelled) {
         finish(f, FREE_STORE_FAILED, "The request was cancelled.");
         return;
@@ -45,6 +47,7 @@ static void submit(struct free_step *f, struct object_request *slot,
 static bool has_succeeded(struct free_step *f,
                           const struct object_request *request)
 {
+    ASSERT(f->in_flight == request);
     f->in_flight = NULL;
     if (request->status == OBJECT_OK) {
         return true;
@@ -133,6 +136,7 @@ static bool may_delete(const struct free_step *f, const char *key)
 
 static void count_object(struct free_step *f)
 {
+    ASSERT(f->at < f->listing.n_objects);
     f->objects++;
     f->bytes += (int64_t)f->listing.objects[f->at].size;
 }

@@ -114,12 +114,13 @@ void partition_set_add(struct partition_set *set,
     int unmoved = set->n;
     for (int i = n - 1; i >= 0; i--) {
         int place = lower_bound(set->at, unmoved, &more[i]);
+        ASSERT(place == unmoved || compare(&set->at[place], &more[i]) > 0);
         memmove(set->at + place + i + 1, set->at + place,
                 (size_t)(unmoved - place) * sizeof *more);
         set->at[place + i] = more[i];
         unmoved = place;
     }
     set->n += n;
-    ASSERT(set->n <= set->capacity);
+    ASSERT(set->n <= set->capacity && set->n_topics <= set->n);
     mem_free(more);
 }

@@ -3,6 +3,7 @@
 #include <stdatomic.h>
 
 #include "base/assert.h"
+#include "base/env/env_thread.h"
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "partition/limits.h"
@@ -247,6 +248,7 @@ static void read_done(struct env_work *work)
     struct partition *p = r->partition;
     struct read_disk *d = r->disk;
     uint64_t now = p->shard->disk_reads.now;
+    ASSERT(env_is_current(p->env) && r->begun <= now);
     if (r->link.next != &d->reads) {
         read_at(r->link.next)->advanced = now;
     }
@@ -268,6 +270,7 @@ static void submit(struct partition *p, int64_t segment, struct env_work *work,
 {
     struct shard_disk_reads *all = &p->shard->disk_reads;
     struct disk_read *r = mem_alloc(sizeof *r);
+    ASSERT(env_is_current(p->env));
     *work =
         (struct env_work){.run = run, .done = done, .arg = arg, .env = p->env};
     *r = (struct disk_read){

@@ -108,6 +108,7 @@ void key_order_add(struct key_order *o, struct keyed_offset record)
     if (o->n_slots == o->capacity) {
         repack(o);
     }
+    ASSERT(o->n_slots < o->capacity);
     struct key_chain *chain = chain_of(o, record.hash);
     o->slots[o->n_slots++] =
         (struct key_slot){record.offset, NONE, NONE, chain};
@@ -115,6 +116,7 @@ void key_order_add(struct key_order *o, struct keyed_offset record)
     chain->last = record.offset;
     chain->n++;
     o->n_records++;
+    ASSERT(o->n_keys <= o->n_records && o->n_records <= o->n_slots);
 }
 
 int64_t key_order_remove(struct key_order *o, int64_t offset)
@@ -122,10 +124,12 @@ int64_t key_order_remove(struct key_order *o, int64_t offset)
     struct key_slot *slot = slot_of(o, offset);
     struct key_chain *chain = slot->chain;
     int64_t successor = slot->previous == NONE ? slot->next : NONE;
+    ASSERT(chain->n > 0 && chain->n <= o->n_records);
     join(o, chain, slot->previous, slot->next);
     slot->chain = NULL;
     o->n_records--;
     if (--chain->n == 0) {
+        ASSERT(chain->first == NONE && chain->last == NONE && o->n_keys > 0);
         HASH_DEL(o->chains, chain);
         mem_free(chain);
         o->n_keys--;

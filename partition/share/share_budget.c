@@ -8,6 +8,7 @@
  * The tables of keys of a shard's ordered groups divide a quarter of its memory
  * for reads. A table may grow to half of what the others leave, so tables that
  * grow together get equal parts, and some is left for the next one. */
+#include "base/assert.h"
 #include "partition/limits.h"
 #include "partition/partition_impl.h"
 #include "partition/share/share_queue.h"
@@ -105,6 +106,7 @@ struct share_jobs share_budget_counted(const struct share_queue *q)
 static void hold_keys(struct share_queue *q, size_t bytes)
 {
     struct partition_shard *shard = q->partition->shard;
+    ASSERT(shard->fetch.key_bytes >= q->key_bytes);
     shard->fetch.key_bytes = shard->fetch.key_bytes - q->key_bytes + bytes;
     fetch_hold(shard, &q->key_bytes, bytes);
 }

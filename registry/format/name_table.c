@@ -2,6 +2,7 @@
  * right grandchild is below its grandparent. */
 #include "registry/format/name_table.h"
 
+#include "base/assert.h"
 #include "registry/format/json_tree.h"
 
 struct name_entry {
@@ -39,6 +40,7 @@ static struct name_entry *rebalance(struct name_entry *top)
         right->level++;
         top = right;
     }
+    ASSERT(top->left == NULL || top->left->level < top->level);
     return top;
 }
 

@@ -116,6 +116,7 @@ static void update_snapshot(struct registry *r)
     struct follower *f = &r->follower;
     const struct registry_stats *before = registry_state_stats(f->snapshot);
     const struct registry_stats *now = registry_state_stats(f->state);
+    ASSERT(now->last_offset >= before->last_offset);
     if (now->last_offset != before->last_offset) {
         log_faults(r, before, now);
         registry_state_release(f->snapshot);
@@ -137,6 +138,8 @@ static void note_end(struct registry *r, int64_t high_watermark)
 static void take_state(struct registry *r, struct apply_job *job)
 {
     struct follower *f = &r->follower;
+    ASSERT(f->state == NULL && job->log.state != NULL);
+    ASSERT(job->log.next >= f->next);
     f->state = job->log.state;
     job->log.state = NULL;
     if (job->log.next == f->next) {
@@ -152,6 +155,7 @@ static void on_applied(struct env_work *work)
 {
     struct apply_job *job = work->arg;
     struct registry *r = job->registry;
+    ASSERT(r->n_works > 0);
     r->n_works--;
     if (r->closing || job->reloads != r->follower.reloads) {
         /* The records are not needed any more. */
@@ -172,6 +176,8 @@ static void begin_apply(struct registry *r, struct arena *arena,
                         const struct fetch_response_partition *p)
 {
     struct follower *f = &r->follower;
+    /* One worker at a time has the state. */
+    ASSERT(f->state != NULL && p->records.n > 0);
     struct apply_job *job = mem_alloc(sizeof *job);
     *job = (struct apply_job){
         .work = {.run = apply, .done = on_applied, .arg = job},
@@ -195,6 +201,7 @@ static void on_fetched(struct registry *r, struct route_response *response)
                 body->responses->n_partitions == 1
             ? body->responses->partitions
             : NULL;
+    ASSERT(f->state != NULL);
     f->polling = false;
     if (p == NULL) {
         exchange_failed(&f->fetch, response, KAFKA_UNKNOWN_SERVER_ERROR);

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <utlist.h>
 
+#include "base/assert.h"
 #include "registry/service/service_impl.h"
 
 void log_end_request(struct pending *p)
@@ -38,6 +39,7 @@ static void give_end(struct pending *queue, uint64_t round, int64_t end)
 
 static void end_round(struct registry *r, int64_t end)
 {
+    ASSERT(end >= 0 && !r->log_end.syncing);
     give_end(r->syncs, r->log_end.round, end);
     give_end(r->writes, r->log_end.round, end);
     r->problem[0] = '\0';
@@ -60,6 +62,7 @@ static void on_listed(struct registry *r, struct route_response *response)
 static void on_synced(struct metadata_call *call)
 {
     struct registry *r = call->arg;
+    ASSERT(r->log_end.syncing);
     r->log_end.syncing = false;
     if (r->closing) {
         return;

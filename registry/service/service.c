@@ -4,6 +4,7 @@
 #include <utlist.h>
 
 #include "base/assert.h"
+#include "base/env/env_thread.h"
 #include "base/codec/be.h"
 #include "base/mem.h"
 #include "metadata/registry/registry_topic.h"
@@ -33,6 +34,7 @@ static uint64_t part_of(const struct uuid *id)
 
 void registry_publish(struct registry *r)
 {
+    ASSERT(env_is_current(r->shard->env) && r->follower.snapshot != NULL);
     for (unsigned i = 0; i < broker_n_shards(r->shard->broker); i++) {
         registry_state_release(atomic_exchange(
             &r->views[i].offered, registry_state_retain(r->follower.snapshot)));
@@ -45,6 +47,8 @@ const struct registry_state *registry_current(struct broker_shard *s)
 {
     struct registry *r = registry_of(s);
     struct view *view = &r->views[s->index];
+    /* Only its own shard uses view->taken. */
+    ASSERT(env_is_current(s->env));
     if (!atomic_load(&r->loaded)) {
         return NULL;
     }
@@ -68,6 +72,7 @@ static void on_returned(struct env_post *post)
 {
     struct pending *p = post->arg;
     struct registry_call *call = p->call;
+    ASSERT(env_is_current(p->caller));
     arena_move(call->arena, &p->arena);
     call->error = p->decision.error;
     call->decision = p->decision;
@@ -84,6 +89,10 @@ static struct pending **queue_of(const struct pending *p)
 
 static void send_back(struct pending *p)
 {
+    ASSERT(p->registry->n_calls > 0);
+    /* The writer works on the first queued write. */
+    ASSERT(IMPLIES(p == p->registry->writes,
+                   p->registry->writer.phase == WRITER_IDLE));
     DL_DELETE(*queue_of(p), p);
     p->registry->n_calls--;
     p->post = (struct env_post){.cb = on_returned, .arg = p};
@@ -92,6 +101,7 @@ static void send_back(struct pending *p)
 
 void pending_finish(struct pending *p)
 {
+    ASSERT(p->state == NULL);
     p->state = registry_state_retain(p->registry->follower.snapshot);
     send_back(p);
 }
@@ -151,6 +161,7 @@ static void on_arrived(struct env_post *post)
 {
     struct pending *p = post->arg;
     struct registry *r = p->registry;
+    ASSERT(env_is_current(r->shard->env));
     p->deadline_ms = env_now_ms(r->shard->env) + LIMIT_REGISTRY_CALL_MS;
     DL_APPEND(*queue_of(p), p);
     if (++r->n_calls > LIMIT_REGISTRY_CALLS) {
@@ -196,6 +207,10 @@ static void step_closing(struct registry *r)
 static void step(struct env_deferred *deferred)
 {
     struct registry *r = deferred->arg;
+    ASSERT(r->n_calls <= LIMIT_REGISTRY_CALLS);
+    ASSERT((r->n_calls == 0) == (r->syncs == NULL && r->writes == NULL));
+    ASSERT(IMPLIES(r->writer.phase != WRITER_IDLE, r->writes != NULL));
+    ASSERT(IMPLIES(r->writer.phase == WRITER_DECIDING, r->n_works > 0));
     if (r->closing) {
         expire_calls(r);
         step_closing(r);

@@ -34,6 +34,8 @@ static bool is_reserving(const struct registry *r)
 
 static void become_idle(struct writer *w)
 {
+    /* A worker would still be using the write. */
+    ASSERT(w->phase != WRITER_DECIDING);
     w->phase = WRITER_IDLE;
     exchange_cancel(&w->produce);
 }
@@ -53,6 +55,7 @@ static void on_produced(struct registry *r, struct route_response *response)
     struct writer *w = &r->writer;
     const struct produce_response *body = response->body;
     int16_t error = KAFKA_UNKNOWN_SERVER_ERROR;
+    ASSERT(w->phase == WRITER_APPENDING && r->writes != NULL);
     if (body != NULL && body->n_responses == 1 &&
         body->responses->n_partition_responses == 1) {
         error = body->responses->partition_responses->error_code;
@@ -95,6 +98,7 @@ static void send_batch(struct registry *r)
                                             .timeout_ms = REGISTRY_REQUEST_MS,
                                             .topic_data = &topic,
                                             .n_topic_data = 1};
+    ASSERT(w->batch.n > 0 && r->writes->decision.n_records > 0);
     r->writes->sent = r->writes->sent || !is_reserving(r);
     exchange_send(&w->produce, API_PRODUCE, PRODUCE_VERSION, &request,
                   REGISTRY_REQUEST_MS);
@@ -188,6 +192,7 @@ static void conclude(struct registry *r)
 static void on_created(struct metadata_call *call)
 {
     struct registry *r = call->arg;
+    ASSERT(r->writer.creating && r->writer.phase == WRITER_IDLE);
     r->writer.creating = false;
     if (r->closing) {
         return;
@@ -222,6 +227,7 @@ static void create_topic(struct registry *r)
     struct writer *w = &r->writer;
     const struct registry_change change = {REGISTRY_TOPIC_CREATE,
                                            r->topic_name};
+    ASSERT(!w->creating);
     if (awaits_brokers(r)) {
         snprintf(r->problem, sizeof r->problem,
                  "not all brokers have registered");
@@ -300,6 +306,8 @@ static void act_on_decision(struct registry *r)
 static void on_decided(struct env_work *work)
 {
     struct registry *r = ((struct pending *)work->arg)->registry;
+    ASSERT(r->writer.phase == WRITER_DECIDING && work->arg == r->writes);
+    ASSERT(r->n_works > 0 && r->writer.snapshot == NULL);
     r->n_works--;
     r->writer.phase = WRITER_IDLE;
     if (!r->closing) {
@@ -314,6 +322,7 @@ static void on_decided(struct env_work *work)
 static void begin_decision(struct registry *r)
 {
     struct writer *w = &r->writer;
+    ASSERT(w->phase == WRITER_IDLE && !w->creating && w->snapshot == NULL);
     if (is_outdated(r)) {
         r->writes->reserved.id = 0;
     }

@@ -1,10 +1,12 @@
 #include "registry/store/log.h"
 
+#include "base/assert.h"
 #include "partition/limits.h"
 #include "partition/record/batch.h"
 
 static void pass(struct registry_log *log, int64_t offset)
 {
+    ASSERT(offset >= log->next);
     log->gap = log->gap || offset > log->next;
     log->next = offset + 1;
 }

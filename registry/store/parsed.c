@@ -48,12 +48,14 @@ static size_t entry_bytes(const struct entry *e)
 
 static void entry_release(struct registry_cache *cache, struct entry *e)
 {
+    ASSERT(e->users > 0);
     if (--e->users > 0) {
         return;
     }
     for (int32_t i = 0; i < e->schema->pub.n_references; i++) {
         entry_release(cache, e->imports[i]);
     }
+    ASSERT(cache->bytes >= entry_bytes(e));
     cache->bytes -= entry_bytes(e);
     tree_item_release(e->schema);
     arena_free(&e->arena);
@@ -69,6 +71,7 @@ static void evict(struct registry_cache *cache, struct entry *e)
 
 static void pin(struct registry_cache *cache, struct entry *e)
 {
+    ASSERT(e->users > 0);
     e->users++;
     buffer_append(&cache->pins, &e, sizeof(struct entry *));
     DL_DELETE(cache->by_use, e);
@@ -82,6 +85,7 @@ size_t registry_cache_mark(const struct registry_cache *cache)
 
 void registry_cache_unpin_to(struct registry_cache *cache, size_t mark)
 {
+    ASSERT(mark % sizeof(struct entry *) == 0);
     while (cache->pins.size > mark) {
         struct entry *e;
         cache->pins.size -= sizeof(struct entry *);

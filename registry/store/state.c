@@ -32,7 +32,8 @@ const struct registry_state *registry_state_retain(
     const struct registry_state *snapshot)
 {
     struct registry_state *shared = shared_object(snapshot);
-    atomic_fetch_add(&shared->owners, 1);
+    unsigned owners = atomic_fetch_add(&shared->owners, 1);
+    ASSERT(owners > 0);
     return snapshot;
 }
 
@@ -113,6 +114,7 @@ static void add_version(struct registry_state *state,
 static void remove_version(struct registry_state *state,
                            const struct stored_version *v)
 {
+    ASSERT(state->stats.versions > 0);
     state->stats.versions--;
     state->stats.bytes -= stored_version_bytes(v);
     index_references(state, v, false);
@@ -135,6 +137,7 @@ static void forget_version(struct registry_state *state,
     }
     if (tree_find(&state->indexes[INDEX_CONFLICTS], &key) != NULL) {
         tree_remove(&state->indexes[INDEX_CONFLICTS], &key);
+        ASSERT(state->stats.id_conflicts > 0);
         state->stats.id_conflicts--;
     }
     tree_remove(&state->indexes[INDEX_CLEARED], &key);

@@ -29,7 +29,8 @@ void *tree_item_new(size_t size)
 const void *tree_item_retain(const void *item)
 {
     struct tree_item *shared = shared_object(item);
-    atomic_fetch_add(&shared->owners, 1);
+    unsigned owners = atomic_fetch_add(&shared->owners, 1);
+    ASSERT(owners > 0);
     return item;
 }
 
@@ -177,6 +178,8 @@ static void move_slots(struct tree_node *to, int to_index,
                        const struct tree_node *from, int from_index, int n)
 {
     size_t size = (size_t)n * sizeof(void *);
+    ASSERT(to->leaf == from->leaf && n >= 0);
+    ASSERT(to_index + n <= FANOUT && from_index + n <= FANOUT);
     memmove(to->items + to_index, from->items + from_index, size);
     if (!from->leaf) {
         memmove(to->children + to_index, from->children + from_index, size);
@@ -188,6 +191,7 @@ static struct tree_node *insert_slot(struct tree_node *node, int i,
                                      const void *item, struct tree_node *child)
 {
     struct tree_node *right = NULL;
+    ASSERT(i >= 0 && i <= node->n && (child == NULL) == node->leaf);
     if (node->n == FANOUT) {
         right = node_new(node->leaf);
         node->n = right->n = FANOUT / 2;

@@ -90,6 +90,7 @@ static void finish_first(struct validator *v, struct queue *q)
 {
     struct schema_check *check = q->checks;
     ASSERT(!q->stalled);
+    ASSERT(check != NULL && q->bytes >= bytes_of(check));
     DL_DELETE(q->checks, check);
     q->bytes -= bytes_of(check);
     finish(v, check);
@@ -129,11 +130,13 @@ static void on_synced(struct registry_call *call)
     struct validator *v = call->arg;
     struct queue *queues = v->stalled, *q, *next;
     const struct registry_error error = call->error;
+    ASSERT(v->syncing && v->synced < v->last_sync);
     v->stalled = NULL;
     v->syncing = false;
     v->synced = error.message == NULL ? v->last_sync : v->synced;
     DL_FOREACH_SAFE(queues, q, next)
     {
+        ASSERT(q->stalled && v->stalled_bytes >= q->bytes);
         q->stalled = false;
         v->stalled_bytes -= q->bytes;
         if (error.message != NULL) {
@@ -151,6 +154,7 @@ static void on_synced(struct registry_call *call)
 
 static void stall(struct validator *v, struct queue *q)
 {
+    ASSERT(!q->stalled && q->checks != NULL);
     forget_verdict(q->checks);
     if (v->stalled_bytes >= LIMIT_VALIDATE_STALLED_BYTES) {
         turn_away_all(v, q, TOO_MANY);
@@ -189,6 +193,7 @@ static void job_done(struct env_work *work)
 {
     struct validator *v = work->arg;
     struct queue *q = v->job.queue;
+    ASSERT(q != NULL && q->checks == v->job.check);
     registry_state_release(v->job.state);
     if (v->job.is_final) {
         finish_first(v, q);
@@ -205,6 +210,7 @@ static void job_start(struct validator *v)
     while (v->job.queue == NULL && v->for_worker != NULL) {
         const struct registry_state *state = registry_current(v->shard);
         struct queue *q = v->for_worker;
+        ASSERT(!q->stalled && q->checks != NULL);
         DL_DELETE(v->for_worker, q);
         if (state == NULL) {
             stall(v, q);

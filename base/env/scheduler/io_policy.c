@@ -65,6 +65,7 @@ void io_policy_init(struct io_policy *p)
 static uint64_t percent_for_commits(const struct io_policy *p)
 {
     const struct io_interval *i = &p->interval;
+    ASSERT(i->commits > 0 && i->steps > 0);
     uint64_t allowed = clamp(p->baseline_ns, DELAY_MIN_NS, DELAY_MAX_NS);
     uint64_t delay =
         at_least(i->commit_ns / i->commits, p->baseline_ns) - p->baseline_ns;
@@ -131,7 +132,7 @@ void io_policy_commit(struct io_policy *p, uint64_t now_ns, uint64_t ns,
 /* ---- turns --------------------------------------------------------------- */
 void io_policy_add(struct io_policy *p, enum io_class io_class, uint64_t now_ns)
 {
-    ASSERT(io_class != IO_COMMIT);
+    ASSERT(io_class >= IO_FIRST_SCHEDULED && io_class < IO_CLASSES);
     if (p->running == 0 && now_ns > p->progress_ns + RECENT_NS) {
         p->depth = p->depth < DEPTH_INITIAL ? p->depth : DEPTH_INITIAL;
         p->interval = (struct io_interval){.start_ns = now_ns};
@@ -175,6 +176,8 @@ bool io_policy_next(struct io_policy *p, uint64_t now_ns, struct io_grant *out)
         return false;
     }
     forget_hanging_steps(p, now_ns);
+    ASSERT(p->depth >= DEPTH_MIN && p->depth <= DEPTH_MAX);
+    ASSERT(p->released <= p->waiting[IO_CONSUME]);
     if (p->released == 0 && (p->running >= steps_max || p->draining)) {
         p->interval.waited = true;
         return false;
@@ -224,6 +227,7 @@ void io_policy_done(struct io_policy *p, const struct io_grant *grant,
                     uint64_t now_ns, uint64_t ns, uint64_t bytes)
 {
     struct io_interval *i = &p->interval;
+    ASSERT(grant->epoch <= p->epoch && grant->slice_bytes >= IO_SLICE_MIN);
     p->last_step_ns = ns;
     if (grant->epoch != p->epoch) {
         return;

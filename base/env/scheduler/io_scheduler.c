@@ -8,6 +8,7 @@
 #include <utlist.h>
 
 #include "base/assert.h"
+#include "base/env/env_thread.h"
 #include "base/env/scheduler/io_policy.h"
 #include "base/env/scheduler/io_slice.h"
 #include "base/env/scheduler/rate_limit.h"
@@ -72,6 +73,8 @@ static void step_done(struct env_work *work)
     struct io_scheduler *s = step->scheduler;
     struct io_class_stats *stats = &s->stats[step->grant.io_class];
     uint64_t now_ns = env_now_ns(step->env);
+    ASSERT(env_is_current(step->env));
+    ASSERT(step->state == STEP_RUNNING && !env_timer_running(&step->timer));
     /* After a stop, the last `done` may free the scheduler. Otherwise it comes
      * first, so that the job's next step competes for this turn. */
     bool stopped = s->stopped;
@@ -120,6 +123,7 @@ static void step_tick(struct env_timer *timer)
         step_begin(step);
         return;
     }
+    ASSERT(step->state == STEP_QUEUED);
     env_timer_start(timer, CHECK_MS);
     grant_steps(step->scheduler, step->env);
 }

@@ -186,6 +186,7 @@ static void enqueue(struct kept_scan *s, const char *path, struct meaning m)
 static void dequeue(struct kept_scan *s)
 {
     struct pending *p = s->queue;
+    ASSERT(p != NULL && p->meaning.kind == DIRECTORY);
     DL_DELETE(s->queue, p);
     mem_free(p);
 }

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "base/assert.h"
 #include "partition/partition_impl.h"
 
 /* A request is overdue after this multiple of the slowest recent ones, within
@@ -50,6 +51,8 @@ static void note_latency(struct partition *p, uint64_t started_ms)
 /* ---- the repetition ------------------------------------------------------ */
 static void repeat_free(struct repeat *r)
 {
+    ASSERT(r->partition->shard->tier_cache.n_repeats > 0);
+    ASSERT(r->get == NULL || r->get->repeat == r);
     if (r->get != NULL) {
         r->get->repeat = NULL;
     }
@@ -71,6 +74,7 @@ static void repeat_cancel(struct get *g)
 static void repeat_done(struct object_request *request)
 {
     struct repeat *r = request->arg;
+    ASSERT(!r->answered);
     if (r->get == NULL || request->status == OBJECT_UNAVAILABLE) {
         repeat_free(r);
         return;
@@ -83,6 +87,7 @@ static void repeat_done(struct object_request *request)
 static void repeat_start(struct get *g)
 {
     struct partition *p = g->partition;
+    ASSERT(g->repeat == NULL && p->shard->tier_cache.n_repeats < REPEATS_MAX);
     struct repeat *r = g->repeat = mem_alloc(sizeof *r + g->request->length);
     *r = (struct repeat){.get = g,
                          .partition = p,

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "base/assert.h"
 #include "base/crc32c.h"
 #include "base/env/disk_space.h"
 #include "base/limits.h"
@@ -50,6 +51,7 @@ static bool allocate(struct tier_spill *s, uint64_t bytes,
                      struct spill_place *place)
 {
     uint32_t units = (uint32_t)((bytes + UNIT_BYTES - 1) / UNIT_BYTES);
+    ASSERT(units > 0 && s->n_used <= s->n_units);
     for (uint32_t i = 0, run = 0; i < s->n_units; i++) {
         run = s->used[i] ? 0 : run + 1;
         if (run == units) {
@@ -94,6 +96,8 @@ void tier_spill_release(struct tier_block *b)
 {
     struct tier_spill *s = b->partition->shard->tier_cache.spill;
     if (b->place.units > 0) {
+        ASSERT(s != NULL && s->n_used >= b->place.units);
+        ASSERT(b->place.first + b->place.units <= s->n_units);
         memset(s->used + b->place.first, false, b->place.units);
         s->n_used -= b->place.units;
         b->place = (struct spill_place){0};
@@ -169,6 +173,7 @@ static void write_done(struct env_work *work)
     struct tier_block *b = s->block;
     struct partition *p = s->partition;
     struct tier_cache *c = &p->shard->tier_cache;
+    ASSERT(b != NULL && c->spill == s);
     b->place.file = s->file;
     b->place.crc = s->crc;
     b->place.n_aborted =

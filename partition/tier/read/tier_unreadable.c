@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <sys/param.h>
 
+#include "base/assert.h"
 #include "base/log/log.h"
 #include "partition/partition_impl.h"
 #include "partition/tier/read/tier_find.h"
@@ -59,6 +60,7 @@ static void rechecked(struct tier_find *find)
 {
     struct partition *p = find->arg;
     struct tier_unreadable *u = p->tier_reads.unreadable;
+    ASSERT(u != NULL && find == &u->find);
     if (find->status != ERR_UNREACHABLE) {
         log_info("tier", "%s: resolved: %s", p->name, u->text);
         tier_unreadable_clear(p);

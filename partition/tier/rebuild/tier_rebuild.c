@@ -1,5 +1,6 @@
 #include "partition/tier/rebuild/tier_rebuild.h"
 
+#include "base/assert.h"
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "partition/partition_impl.h"
@@ -114,6 +115,7 @@ static void job_free(struct rebuild_job *job)
 {
     struct partition *p = job->partition;
     if (job->owner != NULL) {
+        ASSERT(job->owner->job == job);
         job->owner->job = NULL;
         tier_leader_wake(p);
     }
@@ -129,6 +131,7 @@ static void job_free(struct rebuild_job *job)
 
 static void job_cancel(struct rebuild_job *job)
 {
+    ASSERT(job->owner != NULL && job->owner->job == job);
     job->owner->job = NULL;
     job->owner = NULL;
     if (job->has_result) {
@@ -327,6 +330,7 @@ static void job_start(struct tier_rebuild *r, kafka_offset offset)
     struct partition *p = r->partition;
     const struct tier_config *config = &p->config.tier;
     const struct tier_entry *top = top_entry(p, offset);
+    ASSERT(r->job == NULL);
     if (top == NULL || !tier_entry_is_page(top)) {
         return;
     }
@@ -376,6 +380,7 @@ bool tier_rebuild_step(struct tier_rebuild *r, struct tier_change *change)
 
 void tier_rebuild_proposed(struct tier_rebuild *r)
 {
+    ASSERT(r->job != NULL && r->job->has_result);
     const struct tier_entry *page = &r->job->scan.page;
     log_info("tier",
              "%s: rebuilt the page for offsets %lld to %lld from %zu objects",

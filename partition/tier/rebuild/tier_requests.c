@@ -11,6 +11,7 @@
 static void prepare(struct tier_task *task,
                     const struct object_request *request)
 {
+    ASSERT(!task->in_store);
     object_request_clear(&task->request);
     task->request = *request;
     task->attempts = 0;
@@ -49,6 +50,7 @@ static void received(struct object_request *request);
 static void advance(struct tier_task *task, bool has_request)
 {
     struct tier_requests *r = task->owner;
+    ASSERT(!task->in_store && r->running > 0 && r->next <= r->count);
     object_request_clear(&task->request);
     if (tier_requests_failed(r) || (!has_request && r->next == r->count)) {
         buffer_free(&task->data);
@@ -78,6 +80,7 @@ static void received(struct object_request *request)
     bool responded =
         request->status == OBJECT_OK ||
         (request->status == OBJECT_MISSING && request->op == OBJECT_GET);
+    ASSERT(task->in_store && task->attempts > 0);
     task->in_store = false;
     if (responded && !tier_requests_failed(r)) {
         step = r->ops->received(r->arg, task);

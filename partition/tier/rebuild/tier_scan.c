@@ -1,5 +1,6 @@
 #include "partition/tier/rebuild/tier_scan.h"
 
+#include "base/assert.h"
 #include "base/codec/be.h"
 #include "base/crc32c.h"
 #include "partition/tier/tier_object.h"
@@ -15,6 +16,7 @@ static size_t count_of(const struct buffer *candidates)
 
 static struct tier_candidate *chosen(const struct tier_scan *s, size_t i)
 {
+    ASSERT(i < count_of(&s->chain));
     return (struct tier_candidate *)s->chain.data + i;
 }
 

@@ -201,6 +201,8 @@ static void piece_done(struct env_work *work)
 /* Erases from the end, at a pace that covers all files in 1.5 erase_ms. */
 static void piece_begin(struct wal *wal, struct wal_file *file)
 {
+    ASSERT(wal->erase.piece == NULL);
+    ASSERT(file->state == WAL_FILE_FREE || file->state == WAL_FILE_FILLING);
     const struct wal_residue *r = &file->residue;
     uint64_t keep = is_due(wal, r->new_due_ms) ? 0 : r->new_end;
     uint64_t bytes = wal_min(r->end - keep, PIECE_BYTES);

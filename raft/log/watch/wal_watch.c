@@ -145,6 +145,7 @@ static void check_done(struct env_work *work)
 
 static void check_begin(struct wal *wal)
 {
+    ASSERT(wal->watch.check == NULL);
     uint32_t n = wal_files_count(&wal->files);
     struct wal_check *c = mem_zalloc(sizeof *c + n * sizeof(struct wal_file *));
     c->wal = wal;
