@@ -170,6 +170,8 @@ PARTS = [
          "{make} sanitized-build && ASAN_OPTIONS=detect_leaks=0 {python} -m pytest -q"
          " --build={build}/sanitized tests/integration/test_quick_start.py"
          " tests/integration/links/test_link_settings.py -m 'not slow'"),
+    Part("false-failover", CI, ALONE, "with default timeouts, load and short pauses move no leader",
+         "{python} -m pytest -q --build {build} tests/fault/test_false_failover.py"),
 
     Part("integration-shards", ALL, CLUSTER, "the tests of `integration` with 1 to 16 shards",
          "VARY_SHARDS=1 " + INTEGRATION + " -m 'not slow'"),
