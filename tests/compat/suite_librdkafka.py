@@ -149,17 +149,20 @@ class Librdkafka:
         return any(self.kept.find(p.case(t))[0] != "skips"
                    for t in self.cases(p))
 
+    def connect_to(self, bootstrap, name):
+        self.bootstrap = bootstrap
+        self.conf = os.path.join(self.outputs, "test-%s.conf" % name)
+        with open(self.conf, "w") as f:
+            f.write("metadata.broker.list=%s\ntest.timeout.multiplier=%d\n"
+                    % (bootstrap, 3 if self.chaos else 2))
+
     def on_cluster(self, plan, create):
         cluster = Cluster(self.build, 3, self.port, DEFINES + [
             "auto.create.topics.enable=" + create])
         if not self.report.check("start of three brokers", lambda: (
                 cluster.start(), None)[1]):
             return
-        self.bootstrap = cluster.bootstrap
-        self.conf = os.path.join(self.outputs, "test-%s.conf" % create)
-        with open(self.conf, "w") as f:
-            f.write("metadata.broker.list=%s\ntest.timeout.multiplier=%d\n"
-                    % (cluster.bootstrap, 3 if self.chaos else 2))
+        self.connect_to(cluster.bootstrap, create)
         killer = Killer(cluster) if self.chaos else None
         failed = self.suite.failed
         try:
@@ -227,14 +230,18 @@ class Librdkafka:
                 return "no end after %d s" % seconds
         return "status %d" % status if status else None
 
-    def tell(self, p, told, out, note, took, second):
+    def outcomes(self, p, told, out, note):
+        """(case, outcome, text) of each test of a line that has run."""
         try:
             with open(told, encoding="utf-8", errors="replace") as f:
                 states = json.load(f, strict=False)["tests"]
         except (OSError, ValueError):
             states = {}
-        results = [(p.case(t),) + self.result(p, t, states, out, note)
-                   for t in self.cases(p)]
+        return [(p.case(t),) + self.result(p, t, states, out, note)
+                for t in self.cases(p)]
+
+    def tell(self, p, told, out, note, took, second):
+        results = self.outcomes(p, told, out, note)
         late = [] if second else [r for r in results if self.kept.again(*r)]
         for case, outcome, text in late:
             self.report.second_try(self.suite, case, text)

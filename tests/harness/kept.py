@@ -11,7 +11,8 @@ killed under a suite, or a race inside a client decides). `fails:TEXT` wants
 TEXT, `_` for a blank, in what the suite says of the failure.
 
 `again:TEXT` is no verdict: a failure that says TEXT tells that a limit of time
-which the suite sets itself was missed, and so of the machine as much as of us.
+which the suite sets itself was missed, or of a race in the client, and so of
+the machine as much as of us.
 The case runs once more, alone, and must pass then; the report lists it. Any
 other failure counts at once. `#` begins a comment."""
 import fnmatch

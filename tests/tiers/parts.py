@@ -188,6 +188,8 @@ PARTS = [
     suite("librdkafka", ALL, "librdkafka's own tests"),
     suite("librdkafka-consumer", ALL, "librdkafka's group tests with KIP-848"),
     suite("librdkafka-secure", ALL, "librdkafka's security tests"),
+    Part("librdkafka-on-kafka", ALL, CLUSTER, "librdkafka's tolerated failures occur on Kafka too",
+         "{python} tests/compat/librdkafka_on_kafka.py --build {build} --port {port}"),
     suite("kafka-python", ALL, "kafka-python's own tests"),
     suite("node-rdkafka", ALL, "node-rdkafka's own tests"),
     suite("sarama", ALL, "the Go client sarama while a broker is killed"),
