@@ -355,10 +355,7 @@ void rest_kafka_with(struct rest_call *call, const struct rest_kafka_options *o)
                                     .arg = r};
     env_timer_init(call->shard->env, &r->timer, on_timer, r);
     DL_APPEND(c->requests, r);
-    if (!o->without_warnings) {
-        rest_submit_preview(call, r->session, &r->preview, o->api_key,
-                            o->request);
-    }
+    rest_submit_preview(call, r->session, &r->preview, o->api_key, o->request);
     submit(r);
     if (o->retry_ms == REST_NO_RETRY || !keep_request(r)) {
         return;

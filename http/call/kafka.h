@@ -33,7 +33,6 @@ struct rest_kafka_options {
     /* The caller charges fetched bytes to the quota itself, with
      * throttle_page. */
     bool paged;
-    bool without_warnings; /* the client previews the change itself */
 };
 void rest_kafka_with(struct rest_call *call,
                      const struct rest_kafka_options *options);

@@ -8,6 +8,7 @@
 #include "schema/apis.h"
 
 #define TIMEOUT_MS 2000
+#define BODY_MAX ((size_t)1 << 20)
 /* This leaves space for the number of the others, and for a gap. */
 #define WARNINGS_MAX (LIMIT_REST_WARNINGS - 2)
 #define WARNING_BYTES 400
@@ -61,7 +62,8 @@ void rest_submit_preview(struct rest_call *call, struct route_session *session,
 {
     struct preview_changes_request in = {.timeout_ms = TIMEOUT_MS};
     struct arena arena = {0};
-    if (!preview_covers_api(api_key)) {
+    /* A larger request would take too long to translate. */
+    if (!preview_covers_api(api_key) || call->body.size > BODY_MAX) {
         return;
     }
     (void)preview_from_request(api_key, request, &arena, &in);

@@ -105,7 +105,6 @@ static void send_request(struct rest_call *call)
         .retry_ms = retry ? LIMIT_ADMIN_RETRY_MS : REST_NO_RETRY,
         .to_broker = a->broker >= 0,
         .broker = (node_id)a->broker,
-        .without_warnings = true,
     };
     rest_kafka_with(call, &options);
 }

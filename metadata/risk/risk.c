@@ -70,24 +70,26 @@ void risk_of_dead_letter_originals(struct risks *out,
         sum += MIN(most, INT64_MAX - sum);
     }
     if (sum > 0) {
-        risk_add(out, RISK_JOBS, out->jobs_key,
-                 arena_printf(out->arena,
-                              "Share group %s can lose the contents of up to "
-                              "%lld dead letter%s: they have no copy of their "
-                              "records in topic %s.",
-                              jobs->group, (long long)sum, sum == 1 ? "" : "s",
-                              jobs->topic));
+        risk_add(
+            out, RISK_JOBS, out->jobs_key,
+            arena_printf(
+                out->arena,
+                "Share group %s can no longer redrive up to %lld dead letter%s "
+                "from topic %s. Letters without a copy lose their contents.",
+                jobs->group, (long long)sum, sum == 1 ? "" : "s", jobs->topic));
     }
 }
 
-void risk_of_dead_letter_topic_deletion(struct risks *out, const char *group)
+void risk_of_dead_letter_topic(struct risks *out, const char *group,
+                               bool deleted)
 {
-    risk_add(out, RISK_RECORDS, NULL,
-             arena_printf(out->arena,
-                          "This is the dead-letter topic of share group %s. "
-                          "Its dead letters will be deleted, and records that "
-                          "fail stay unfinished until the topic exists again.",
-                          group));
+    risk_add(out, RISK_RECORDS, out->jobs_key,
+             arena_printf(
+                 out->arena,
+                 "This is the dead-letter topic of share group %s. %s", group,
+                 deleted ? "Its dead letters will be deleted, and records that "
+                           "fail stay unfinished until the topic exists again."
+                         : "The deleted letters cannot be redriven."));
 }
 
 void risk_of_disk_replacement(struct risks *out, const char *partitions)

@@ -90,10 +90,12 @@ struct risk_jobs {
 };
 /* Entries with the same group and topic must be adjacent. */
 void risk_of_jobs(struct risks *out, const struct risk_jobs *jobs, size_t n);
-/* For one topic of a group that does not copy records into its dead letters. */
+/* For one topic of a group. A redrive delivers the originals again. */
 void risk_of_dead_letter_originals(struct risks *out,
                                    const struct risk_jobs *jobs, size_t n);
-void risk_of_dead_letter_topic_deletion(struct risks *out, const char *group);
+/* For a change that deletes the whole topic, or else some of its records. */
+void risk_of_dead_letter_topic(struct risks *out, const char *group,
+                               bool deleted);
 
 /* ---- other changes ------------------------------------------------------- */
 void risk_of_topic_deletion(struct risks *out);

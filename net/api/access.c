@@ -108,22 +108,38 @@ enum kafka_error access_partition(const struct request *rq, enum access op,
 
 /* Tries one name for each pattern, and one that matches only the wildcard. No
  * topic has a '*' in its name, so PREFIX* matches no longer pattern. */
-enum kafka_error access_every_topic(const struct request *rq, enum access op)
+static bool find_denied(const struct request *rq, enum access op,
+                        enum acl_resource type, char name[ACL_TEXT_MAX + 2])
 {
     const struct acls *acls = image_acls(rq->shard->image);
-    enum kafka_error error = access_topic_name(rq, op, WIRE_STR("*"));
-    for (int i = 0; error == KAFKA_NONE && i < acls->n; i++) {
+    snprintf(name, ACL_TEXT_MAX + 2, "*");
+    bool allowed = access_allows(rq, op, type, wire_str_of(name));
+    for (int i = 0; allowed && i < acls->n; i++) {
         const struct acl *acl = &acls->list[i];
-        char name[ACL_TEXT_MAX + 2];
-        bool repeats = i > 0 && acl[-1].pattern == acl->pattern &&
+        bool repeats = i > 0 && acl[-1].resource == acl->resource &&
+                       acl[-1].pattern == acl->pattern &&
                        strcmp(acl[-1].name, acl->name) == 0;
-        if (acl->resource == ACL_TOPIC && !repeats) {
-            snprintf(name, sizeof name, "%s%s", acl->name,
+        if (acl->resource == type && !repeats) {
+            snprintf(name, ACL_TEXT_MAX + 2, "%s%s", acl->name,
                      acl->pattern == ACL_PREFIXED ? "*" : "");
-            error = access_topic_name(rq, op, wire_str_of(name));
+            allowed = access_allows(rq, op, type, wire_str_of(name));
         }
     }
-    return error;
+    return !allowed;
+}
+
+enum kafka_error access_every_topic(const struct request *rq, enum access op)
+{
+    char name[ACL_TEXT_MAX + 2];
+    return find_denied(rq, op, ACL_TOPIC, name)
+               ? access_topic_name(rq, op, wire_str_of(name))
+               : KAFKA_NONE;
+}
+
+bool access_describes_every(const struct request *rq, enum acl_resource type)
+{
+    char name[ACL_TEXT_MAX + 2];
+    return !find_denied(rq, ACCESS_DESCRIBE, type, name);
 }
 
 enum kafka_error access_create_topic(const struct request *rq,

@@ -29,6 +29,9 @@ enum access {
 /* Whether the client has a permission. It logs no denial. */
 bool access_allows(const struct request *rq, enum access op,
                    enum acl_resource type, struct wire_str name);
+/* Whether it may describe every name of this type, whether or not that exists.
+ */
+bool access_describes_every(const struct request *rq, enum acl_resource type);
 
 /* ---- topics -------------------------------------------------------------- */
 /* Authorizes `op` and finds the topic, by id if the id is not zero, and

@@ -81,6 +81,10 @@ static void assess(struct preview *p)
     } else {
         assess_disk(p, c, impact);
     }
+    if (p->options.hides_topics) {
+        preview_add_gap(p, "Topics that you may not describe were not checked",
+                        KAFKA_NONE);
+    }
 }
 
 void preview_check_brokers(struct preview *p)

@@ -7,7 +7,7 @@
 #define METADATA_VERSION 4
 #define DESCRIBE_CONFIGS_VERSION 1
 #define RISKS_MAX 50000
-#define GAPS_MAX 8
+#define GAPS_MAX 16
 /* In one change, and in one request. */
 #define CONFIGS_MAX 500
 #define PARTITIONS_MAX 100000

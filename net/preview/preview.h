@@ -18,6 +18,8 @@ struct preview_options {
     /* Assumes that all brokers have the defaults of the one that responds. */
     bool same_defaults;
     bool no_groups; /* the cluster is known to have no groups */
+    /* ACLs may hide some from the user, whether or not such exist. */
+    bool hides_groups, hides_topics;
 };
 
 /* With neither `broker` nor `group`, any broker can respond. */

@@ -13,8 +13,8 @@
 #include "schema/list_groups.h"
 
 #define LIST_GROUPS_VERSION 5 /* the first with a filter for types */
+#define OFFSETS_VERSION 1     /* the first with the lag */
 #define DEAD_LETTER_TOPIC "errors.deadletterqueue.topic.name"
-#define DEAD_LETTER_COPY "errors.deadletterqueue.copy.record.enable"
 #define ORDERING "share.ordering"
 #define UNCHECKED \
     "Not all share groups could be checked for the effects of this change"
@@ -58,7 +58,6 @@ struct queues_stage {
 struct queue {
     const char *group, *topic;
     const struct describe_share_state_response_topic *state;
-    bool copies_dead_letters;
 };
 
 static struct watched *find(struct watched *all, struct wire_str name)
@@ -199,7 +198,7 @@ static void assess_queue(struct preview *p, const struct watch *w,
         assess_order(&risks, q);
     }
     risk_of_jobs(&risks, jobs, n);
-    if (!of_group && !q->copies_dead_letters) {
+    if (!of_group) {
         risk_of_dead_letter_originals(&risks, jobs, n);
     }
     preview_add_risks(p, c, resource, name, risks.first);
@@ -213,10 +212,11 @@ static void assess_dead_letter_topic(struct preview *p, struct wire_str group)
         preview_configs_of(s->configs, group), DEAD_LETTER_TOPIC);
     for (struct watch *w = watches_of(s->topics, topic); w != NULL;
          w = w->next) {
-        if (w->change->operation == PREVIEW_DELETE_TOPIC) {
-            struct risks risks = {.arena = &s->batch_arena};
-            risk_of_dead_letter_topic_deletion(
-                &risks, preview_text(&s->batch_arena, group));
+        if (w->change->operation != PREVIEW_ADD_PARTITIONS) {
+            struct risks risks = {.arena = &s->batch_arena, .jobs_key = w->key};
+            risk_of_dead_letter_topic(
+                &risks, preview_text(&s->batch_arena, group),
+                w->change->operation == PREVIEW_DELETE_TOPIC);
             preview_add_risks(p, w->change, "topic", w->change->name,
                               risks.first);
         }
@@ -239,12 +239,9 @@ static void assess_next_watch(
     struct queues_stage *s = p->queues;
     bool of_group = s->of_topic == NULL;
     const struct watch **w = of_group ? &s->of_group : &s->of_topic;
-    struct wire_str copies = preview_config_value(
-        preview_configs_of(s->configs, current_group(s)), DEAD_LETTER_COPY);
     struct arena arena = {0};
     const struct queue q = {preview_text(&arena, current_group(s)),
-                            preview_text(&arena, t->name), t,
-                            wire_str_is(copies, "true")};
+                            preview_text(&arena, t->name), t};
     assess_queue(p, *w, &q, of_group);
     *w = (*w)->next;
     arena_free(&arena);
@@ -270,6 +267,39 @@ static void assess_state(struct preview *p)
     }
     s->of_topic = watches_of(s->topics, t->name);
     s->of_group = watches_of(s->groups, current_group(s));
+}
+
+/* Kafka has no DescribeShareState, but its offsets give the unfinished jobs. */
+static void read_state(struct preview *p)
+{
+    struct queues_stage *s = p->queues;
+    struct arena *arena = &p->response_arena;
+    p->next = assess_state;
+    if (p->error != KAFKA_UNSUPPORTED_VERSION) {
+        return;
+    }
+    const struct describe_share_group_offsets_response_group *g =
+        &s->offsets->groups[s->offsets_at - 1];
+    struct describe_share_state_response *r = arena_zalloc(arena, sizeof *r);
+    r->topics = arena_array(arena, (size_t)g->n_topics, sizeof *r->topics);
+    for (; r->n_topics < g->n_topics; r->n_topics++) {
+        const struct describe_share_group_offsets_response_topic *from =
+            &g->topics[r->n_topics];
+        struct describe_share_state_response_topic *t = &r->topics[r->n_topics];
+        t->name = from->topic_name;
+        t->n_partitions = from->n_partitions;
+        t->partitions =
+            arena_array(arena, (size_t)t->n_partitions, sizeof *t->partitions);
+        for (int i = 0; i < t->n_partitions; i++) {
+            t->partitions[i] = (struct describe_share_state_response_partition){
+                .partition_index = from->partitions[i].partition_index,
+                .error_code = from->partitions[i].error_code,
+                .start_offset = from->partitions[i].start_offset,
+                .lag = from->partitions[i].lag};
+        }
+    }
+    p->error = KAFKA_NONE;
+    p->response = r;
 }
 
 static void ask_for_state(struct preview *p)
@@ -298,7 +328,7 @@ static void ask_for_state(struct preview *p)
         preview_ask(p,
                     (struct preview_query){.api = API_DESCRIBE_SHARE_STATE,
                                            .request = &in},
-                    assess_state);
+                    read_state);
     }
 }
 
@@ -325,6 +355,7 @@ static void ask_for_offsets(struct preview *p)
     preview_ask(
         p,
         (struct preview_query){.api = API_DESCRIBE_SHARE_GROUP_OFFSETS,
+                               .version = OFFSETS_VERSION,
                                .request = &in,
                                .broker = s->broker,
                                .group = s->broker == NULL ? s->names : NULL},
@@ -353,8 +384,7 @@ static void keep_list(struct preview *p)
 
 static void begin_batch(struct preview *p)
 {
-    static const char *const keys[] = {DEAD_LETTER_TOPIC, DEAD_LETTER_COPY,
-                                       NULL};
+    static const char *const keys[] = {DEAD_LETTER_TOPIC, NULL};
     struct queues_stage *s = p->queues;
     arena_free(&s->batch_arena);
     s->configs = NULL;
@@ -411,6 +441,11 @@ void preview_check_queues(struct preview *p)
         p->queues->group_at = p->queues->groups;
     } else {
         (void)succeeded(p, (int)p->cluster_error);
+    }
+    if (p->queues->topics != NULL && p->options.hides_groups) {
+        preview_add_gap(
+            p, "Share groups that you may not describe were not checked",
+            KAFKA_NONE);
     }
     p->next = begin_batch;
 }

@@ -30,10 +30,16 @@ static bool ask_broker(const struct cli *cli,
 /* A broker closes the connection on a private API that it lacks. */
 static bool lacks_api(const struct client_request *call)
 {
-    return call->api == API_LIST_DELETED_TOPICS
-               ? admin_broker_predates(call->cli, LEVEL_LINKS)
-               : call->api == API_DESCRIBE_BROKER_IMPACT &&
-                     broker_api_support(call) == API_IS_MISSING;
+    switch (call->api) {
+        case API_DESCRIBE_SHARE_STATE:
+            return admin_broker_predates(call->cli, LEVEL_QUEUES);
+        case API_LIST_DELETED_TOPICS:
+            return admin_broker_predates(call->cli, LEVEL_LINKS);
+        case API_DESCRIBE_BROKER_IMPACT:
+            return broker_api_support(call) == API_IS_MISSING;
+        default:
+            return false;
+    }
 }
 
 static void send_query(const struct cli *cli, struct preview *p,
@@ -50,6 +56,7 @@ static void send_query(const struct cli *cli, struct preview *p,
         .timeout_ms = (int)MIN(left_ms / 2 + 1, QUERY_MAX_MS),
         .api = q->api,
         .version = q->version,
+        .or_older = q->api == API_DESCRIBE_SHARE_GROUP_OFFSETS,
         .patient = q->broker == NULL};
     struct arena arena = {0};
     void *out =

@@ -1,7 +1,6 @@
 #include "net/api/preview/audit_warnings.h"
 
-#include <sys/param.h>
-
+#include "metadata/risk/risk.h"
 #include "net/api/audit_event.h"
 #include "net/api/preview/preview_call.h"
 #include "net/preview/from_request.h"
@@ -12,7 +11,7 @@
 /* Larger requests would take too long to decode a second time. */
 #define REQUEST_BYTES_MAX ((size_t)1 << 20)
 /* Warnings share the audit log's space with other events. */
-#define RISKS_PER_CHANGE 20
+#define RISKS_PER_KIND 20 /* in one change */
 #define CHANGES_MAX 200
 
 struct warning_call {
@@ -44,6 +43,25 @@ static void add_warning(struct request *rq, struct warning_call *call,
         (int)r->message.n, r->message.p);
 }
 
+static void add_warnings(struct request *rq, struct warning_call *call,
+                         const struct preview_changes_response_result *r,
+                         bool timed_out)
+{
+    int of_kind[RISK_ORDER + 1] = {0}, n_omitted = 0;
+    for (int i = 0; i < r->n_risks; i++) {
+        if (++of_kind[risk_kind_find(r->risks[i].kind)] <= RISKS_PER_KIND) {
+            add_warning(rq, call, &r->risks[i], timed_out);
+        } else {
+            n_omitted++;
+        }
+    }
+    if (n_omitted > 0) {
+        audit_event_add(rq, &call->audit, AUDIT_WARNING, ACL_CLUSTER,
+                        WIRE_STR(ACL_CLUSTER_NAME),
+                        "The change has %d more warnings.", n_omitted);
+    }
+}
+
 /* The copy does not count against the limit for decoded requests. */
 static void *copy_of(struct request *rq, const struct codec_message *message,
                      const void *response)
@@ -69,15 +87,7 @@ static void report(struct request *rq, const struct codec_message *message,
         if (effect == EFFECT_NONE) {
             continue;
         }
-        for (int k = 0; k < MIN(r->n_risks, RISKS_PER_CHANGE); k++) {
-            add_warning(rq, call, &r->risks[k], effect == EFFECT_UNKNOWN);
-        }
-        if (r->n_risks > RISKS_PER_CHANGE) {
-            audit_event_add(rq, &call->audit, AUDIT_WARNING, ACL_CLUSTER,
-                            WIRE_STR(ACL_CLUSTER_NAME),
-                            "The change has %d more warnings.",
-                            (int)r->n_risks - RISKS_PER_CHANGE);
-        }
+        add_warnings(rq, call, r, effect == EFFECT_UNKNOWN);
     }
     void *copy = call->audit.n > 0 ? copy_of(rq, message, response) : NULL;
     if (copy == NULL) {

@@ -156,9 +156,12 @@ static void finish(struct api_walk *walk)
 
 void preview_call_begin(struct request *rq, struct preview_call *call)
 {
+    bool limited = !call->internal && access_acls(rq) != NULL;
     const struct preview_options options = {
         .same_defaults = call->internal,
-        .no_groups = access_offsets_topic(rq) == NULL};
+        .no_groups = access_offsets_topic(rq) == NULL,
+        .hides_groups = limited && !access_describes_every(rq, ACL_GROUP),
+        .hides_topics = limited && !access_describes_every(rq, ACL_TOPIC)};
     ASSERT(call->in.n_changes <= PREVIEW_CHANGES_MAX);
     call->in.timeout_ms = MAX(0, MIN(call->in.timeout_ms, TIMEOUT_MAX_MS));
     call->deadline_ms = env_now_ms(rq->env) + (uint64_t)call->in.timeout_ms;

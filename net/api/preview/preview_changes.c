@@ -14,6 +14,18 @@ static bool is_permitted(const struct request *rq,
            (operation == PREVIEW_DELETE_TOPIC && access_deletes_any_topic(rq));
 }
 
+static bool lacks_partition(const struct image_topic *topic,
+                            const struct preview_changes_request_change *change)
+{
+    for (int i = 0; i < change->n_partitions; i++) {
+        int32_t index = change->partitions[i].partition_index;
+        if (index < -1 || index >= topic->n_partitions) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void find_obstacle(struct preview_call *call,
                           const struct preview_changes_request_change *change,
                           struct preview_changes_response_result *result)
@@ -27,7 +39,8 @@ static void find_obstacle(struct preview_call *call,
     const struct preview_operation_info *info =
         preview_operation_info(operation);
     bool of_cluster = info->resource == ACL_CLUSTER;
-    const struct image_topic *topic;
+    const struct image_topic *topic = NULL;
+    const struct image_broker *const *brokers;
     const char *message = NULL;
     if (!is_permitted(rq, operation,
                       of_cluster ? WIRE_STR(ACL_CLUSTER_NAME) : change->name)) {
@@ -44,6 +57,16 @@ static void find_obstacle(struct preview_call *call,
                    KAFKA_UNKNOWN_TOPIC_OR_PARTITION) {
         result->error_code = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
         message = "The topic does not exist.";
+    } else if (topic != NULL && lacks_partition(topic, change)) {
+        result->error_code = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+        message = "The topic has no such partition.";
+    } else if (operation == PREVIEW_SET_REPLICATION_FACTOR &&
+               (change->count < 1 ||
+                change->count > image_brokers(rq->shard->image, &brokers))) {
+        result->error_code = KAFKA_INVALID_REPLICATION_FACTOR;
+        message =
+            "The replication factor must be between 1 and the number of "
+            "brokers.";
     }
     result->error_message = wire_str_of(message);
 }

@@ -16,8 +16,8 @@ from harness import comes_to
 
 JOBS = "Share group pv can lose up to 4 pending jobs in topic pv.jobs."
 LETTERS = (
-    "Share group pv can lose the contents of up to 1 dead letter: they have no copy of their "
-    "records in topic pv.jobs."
+    "Share group pv can no longer redrive up to 1 dead letter from topic pv.jobs. Letters without "
+    "a copy lose their contents."
 )
 SHORTER = "Records older than 1 day will be deleted (retention.ms: 604800000 -> 86400000)."
 DAY = "86400000"
@@ -158,6 +158,14 @@ CASES = {
         [JOBS, LETTERS],
         "topic trim pv.jobs --before end",
     ),
+    "trim dead letters": Case(
+        {"operation": "trim-topic", "name": "dlq.pv"},
+        [
+            "This is the dead-letter topic of share group pv. The deleted letters cannot be "
+            "redriven."
+        ],
+        "topic trim dlq.pv --before end",
+    ),
     "group": Case({"operation": "delete-group", "name": "pv"}, [JOBS], "group delete pv"),
     "offsets": Case(
         {"operation": "delete-offsets", "name": "pv", "partitions": [{"topic": "pv.jobs"}]},
@@ -209,6 +217,7 @@ def test_a_preview_reveals_only_what_the_user_may_describe(cluster, queue):
             lambda result: "error" not in result["results"][0],
         )
         assert messages(own) == []
+        assert own["gaps"] == ["Share groups that you may not describe were not checked."]
         cluster.call("acl allow pv-guest describe group:pv")
         comes_to(lambda: messages(preview(cluster, trim, user="pv-guest")), lambda m: JOBS in m)
     finally:
@@ -224,6 +233,8 @@ def test_obstacles_are_reported_for_each_change(cluster, queue):
         {"operation": "alter-topic-config", "name": "pv.jobs", "configs": bad_value},
         {"operation": "add-partitions", "name": "pv.jobs", "count": 1},
         {"operation": "delete-topic", "name": "pv.missing"},
+        {"operation": "trim-topic", "name": "pv.jobs", "partitions": [{"partition_index": 7}]},
+        {"operation": "set-replication-factor", "name": "pv.jobs", "count": 9},
         {"operation": "remove-acl"},
         {"operation": "explode"},
         check_obstacles=True,
@@ -232,6 +243,8 @@ def test_obstacles_are_reported_for_each_change(cluster, queue):
         "INVALID_CONFIG",
         "INVALID_PARTITIONS",
         "UNKNOWN_TOPIC_OR_PARTITION",
+        "UNKNOWN_TOPIC_OR_PARTITION",
+        "INVALID_REPLICATION_FACTOR",
         "INVALID_REQUEST",
         "INVALID_REQUEST",
     ]
@@ -239,6 +252,7 @@ def test_obstacles_are_reported_for_each_change(cluster, queue):
 
 def test_deletions_warn_everywhere_and_in_the_audit_log(cluster, queue):
     """It deletes the queue, so it is the last test that uses it."""
+    cluster.call("config set --group pv errors.deadletterqueue.copy.record.enable=true")
     [in_use] = messages(preview(cluster, {"operation": "delete-topic", "name": "dlq.pv"}))
     assert in_use.startswith("This is the dead-letter topic of share group pv.")
     assert in_use in warned(cluster, "topic delete dlq.pv --dry-run")
@@ -254,6 +268,7 @@ def test_deletions_warn_everywhere_and_in_the_audit_log(cluster, queue):
     resources = [alter("pv.other", "0"), alter("pv.jobs", DAY)]
     response = cluster.http("/v1/admin/incremental_alter_configs", {"resources": resources})
     assert ["error" in one for one in response.body["responses"]] == [True, False]
+    assert SHORTER in response.getheader("Warning")
     await_audit(cluster, [in_use, SHORTER, JOBS, LETTERS])
     assert "topic:pv.other" not in [
         event["resource"] for event in cluster.ask("audit") if event["action"] == "warning"

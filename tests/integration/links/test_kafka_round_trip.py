@@ -28,6 +28,9 @@ class Kafka(KafkaPeer):
             "offsets.topic.num.partitions=1",
             "transaction.state.log.num.partitions=1",
             "transaction.state.log.min.isr=1",
+            "share.coordinator.state.topic.num.partitions=1",
+            "share.coordinator.state.topic.replication.factor=1",
+            "share.coordinator.state.topic.min.isr=1",
             "log.retention.hours=720",
             "group.initial.rebalance.delay.ms=0",
         ]
@@ -110,3 +113,20 @@ def test_mirror_maker_copies_topics_with_settings_that_kafka_rejects(kafka, site
             maker.kill()
     copied = site.json(f"config get --topic state -b {kafka.bootstrap}")
     assert {row["key"]: row["value"] for row in copied}["retention.ms"] == "123456789"
+
+
+def test_commands_warn_of_a_change_in_kafka(kafka, site):
+    """Kafka cannot preview a change, so the command collects the facts."""
+    at = f"-b {kafka.bootstrap} --wait 100"
+    site.run(f"topic create queue -p 1 {at}")
+    producer = Producer({"bootstrap.servers": kafka.bootstrap})
+    for _ in range(5):
+        producer.produce("queue", "job")
+    assert producer.flush(60) == 0
+    site.run(f"config set --group workers share.auto.offset.reset=earliest {at}")
+    site.run(f"consume queue --group workers --share --count 1 {at}")
+    shorter = site.run(f"topic alter queue -c retention.ms=1000 --dry-run {at}").stderr
+    assert "Records older than 1 second will be deleted" in shorter
+    trim = f"topic trim queue --before end --dry-run {at}"
+    text = comes_to(lambda: site.run(trim).stderr, lambda text: "up to 4 pending jobs" in text)
+    assert "Not all share groups" not in text
