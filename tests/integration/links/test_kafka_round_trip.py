@@ -5,6 +5,7 @@ import re
 import subprocess
 
 import pytest
+from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient
 from flink_sink import Transaction
 from harness import ROOT, comes_to, die_with_parent, free_ports
