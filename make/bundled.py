@@ -14,6 +14,7 @@ import subprocess
 import sys
 from collections.abc import Iterable
 from dataclasses import dataclass
+from datetime import UTC, datetime
 from pathlib import Path
 from urllib.parse import quote
 
@@ -46,6 +47,21 @@ class Package:
             f"pkg:deb/{release['ID']}/{quote(self.name)}@{quote(self.version)}"
             f"?arch={self.architecture}&distro={distribution}&upstream={upstream}"
         )
+
+    def license_names(self) -> list[str]:
+        """The upstream source's licenses, if they are declared in machine-readable form."""
+        if self.manifest is not None:
+            declared = json.loads(self.manifest.read_text()).get("license")
+            return [declared] if isinstance(declared, str) else []
+        text = self.licence.read_text(errors="replace")
+        if not text.startswith("Format:"):
+            return []
+        names = set()
+        for paragraph in re.split(r"\n\s*\n", text):
+            files = re.search(r"^Files:(.*(?:\n[ \t].*)*)", paragraph, re.MULTILINE)
+            if files and not all(name.startswith("debian/") for name in files[1].split()):
+                names.add(fields_of(paragraph).get("License", "").strip())
+        return sorted(names - {""})
 
     def dpkg_record(self) -> str:
         return (
@@ -151,8 +167,18 @@ class Inventory:
         return packages | {self.raft()} if raft in files else packages
 
 
+def timestamp() -> dict[str, str]:
+    """The time of the commit, if it is known."""
+    released = subprocess.run(
+        [SOURCES / "make/released.sh"], cwd=SOURCES, capture_output=True, text=True, check=False
+    ).stdout.split()
+    if len(released) < 2:
+        return {}
+    return {"timestamp": f"{datetime.fromtimestamp(int(released[1]), UTC):%Y-%m-%dT%H:%M:%SZ}"}
+
+
 def bill_of_materials(packages: Iterable[Package], kind: str) -> str:
-    """A CycloneDX document. It has no time or serial number, so that builds are reproducible."""
+    """A CycloneDX document. For reproducible builds, it has no build time or serial number."""
     components = [
         {
             "type": "library",
@@ -160,6 +186,7 @@ def bill_of_materials(packages: Iterable[Package], kind: str) -> str:
             "name": package.name,
             "version": package.version,
             "purl": package.purl(),
+            "licenses": [{"license": {"name": name}} for name in package.license_names()],
             "properties": [
                 {"name": "flotilla:source", "value": f"{package.source} {package.source_version}"}
             ],
@@ -177,7 +204,7 @@ def bill_of_materials(packages: Iterable[Package], kind: str) -> str:
         "bomFormat": "CycloneDX",
         "specVersion": "1.5",
         "version": 1,
-        "metadata": {"component": product},
+        "metadata": {**timestamp(), "component": product},
         "components": components,
         "dependencies": [{"ref": "flotilla", "dependsOn": [c["bom-ref"] for c in components]}],
     }

@@ -1,12 +1,14 @@
 """Builds pick up library updates, and report pending ones. The real apt uses a mirror on disk."""
 
 import hashlib
+import json
 import os
 import platform
 import re
 import shutil
 import subprocess
 import sys
+from datetime import datetime
 from pathlib import Path
 
 import pytest
@@ -171,6 +173,11 @@ def test_linked_libraries_are_listed_with_their_pending_updates(mirror, tmp_path
     mirror.publish()
     assert run(*describe) == ""
     assert f'"zlib {installed}"' in Path(f"{program}.cdx.json").read_text()
+    bill = json.loads(Path(f"{program}.cdx.json").read_text())
+    licenses = {part["name"]: part["licenses"] for part in bill["components"]}
+    assert licenses["zlib1g-dev"] == [{"license": {"name": "Zlib"}}]
+    committed = int(run(MAKE_DIR / "released.sh", cwd=MAKE_DIR.parent).split()[1])
+    assert datetime.fromisoformat(bill["metadata"]["timestamp"]).timestamp() == committed
     assert "yaml" not in Path(f"{program}.cdx.json").read_text()
     assert "==== zlib1g-dev ====" in Path(f"{program}.licenses").read_text()
 
