@@ -393,8 +393,15 @@ static void joined(struct rpc_call *rpc, enum err status, const uint8_t *body,
     replica_id replica;
     ASSERT(f->joining);
     f->joining = false;
-    if (f->saving || status != ERR_OK ||
-        !join_read(body, size, &replica, why, sizeof why)) {
+    if (f->saving) {
+        return;
+    }
+    if (status != ERR_OK || !join_read(body, size, &replica, why, sizeof why)) {
+        say(f,
+            "waiting to join the cluster: broker %d at %s is up, but no "
+            "controller responds; run `flotilla cluster health` against that "
+            "broker",
+            f->host.who.node, f->host.who.address);
         return; /* whoever answers next is asked again */
     }
     f->asked_ms = env_now_ms(f->m->env);
