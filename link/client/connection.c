@@ -261,8 +261,9 @@ static void stream_ended(struct source_connection *c)
         source_connection_fail(
             c, ERR_CLOSED, "closed the connection.%s",
             early ? " If this persists, check whether the listener requires "
-                    "TLS or SASL (security.protocol), the credentials, and the "
-                    "broker's connection limits."
+                    "TLS or SASL (security.protocol), the credentials, the "
+                    "broker's connection limits, and a container's port "
+                    "mapping."
                   : "");
     }
 }

@@ -40,6 +40,8 @@ SUGGESTIONS = {
     "topic list -X user=alice": "-X sasl.username=NAME",
     "topic list -di": "-d: unknown option",
     "consume t --from-beginning=no": "takes no value",
+    "consume t -o :end": "--exit",
+    "cluster force-recover --command-config f": "that broker's volume",
     "consume t --timeout-ms 500": "--idle SECONDS",
     "consume t --property print.key=true": "--format",
     "produce t --property parse.key=true": "--key-separator",
@@ -122,6 +124,8 @@ def test_a_session_in_the_words_of_other_tools(start_cluster: Start, tmp_path: P
     assert settings("b")["segment.ms"] == "5400000"
     ambiguous = tool(cluster, "topic alter b -c retention.bytes=10G")
     assert (ambiguous.returncode, "GiB" in ambiguous.stderr) == (1, True)
+    assert len(ambiguous.stderr.splitlines()) == 1
+    assert "--group x" in tool(cluster, "consume b -e --consumer-property group.id=x").stderr
     run("quota set --user alice producer_byte_rate=1MiB")
     assert "1048576" in run("quota get")
 

@@ -25,3 +25,14 @@ def test_the_time_at_a_prompt_does_not_count_towards_the_timeout(start_cluster):
     os.close(terminal)
     assert process.returncode == 0, errors
     assert cluster.ask("user list") == []
+
+
+@pytest.mark.parametrize("kind", ["topic", "group"])
+def test_a_deletion_names_what_it_deletes(start_cluster, kind):
+    command = start_cluster(1).command(f"{kind} delete a b c d e f g")
+    keyboard, terminal = pty.openpty()
+    os.write(keyboard, b"n\n")
+    done = subprocess.run(command, stdin=terminal, capture_output=True, timeout=60, check=False)
+    os.close(keyboard)
+    os.close(terminal)
+    assert b": a, b, c, d, e and 2 more? [y/N]" in done.stderr

@@ -747,6 +747,20 @@ static void check_arguments(const struct cli *cli)
 /* The words that parsing adds or rewrites, until the process ends. */
 static struct arena parsed_words;
 
+const char *cli_argument_names(const struct cli *cli)
+{
+    enum { SHOWN = 5 };
+    const char *text = "";
+    for (int i = 0; i < cli->n_arguments && i < SHOWN; i++) {
+        text = arena_printf(&parsed_words, "%s%s%s", text, i > 0 ? ", " : "",
+                            cli->arguments[i]);
+    }
+    return cli->n_arguments <= SHOWN
+               ? text
+               : arena_printf(&parsed_words, "%s and %d more", text,
+                              cli->n_arguments - SHOWN);
+}
+
 static void add_given(struct cli *cli, const char *option, const char *value)
 {
     if (cli->n_given == VALUES_MAX) {
@@ -896,9 +910,13 @@ static char *without_unit(const struct cli *cli, const char *setting)
     }
     if (units_of_key(key) != NULL && isdigit((unsigned char)value[0]) &&
         isalpha((unsigned char)value[strlen(value) - 1])) {
-        cli_fail(cli, EXIT_DONE,
+        cli_fail(cli, EXIT_FAILED,
                  "Cannot convert %s to a whole number. The units are %s.",
                  setting, units_of_key(key));
+        /* With -D, a key that the broker ignores may have any value. */
+        if (cli_find_option(cli->command, "define") == NULL) {
+            exit(EXIT_FAILED);
+        }
     }
     return NULL;
 }

@@ -152,6 +152,8 @@ int64_t cli_active_ms(void);
 
 /* Ends the process with EXIT_USAGE when an argument is there twice. */
 void cli_distinct(const struct cli *cli);
+/* The first few arguments, for a prompt. The text lasts until the exit. */
+const char *cli_argument_names(const struct cli *cli);
 
 /* "flotilla topic create: sentence" on stderr. Gives `status`. */
 int cli_fail(const struct cli *cli, int status, const char *format, ...)

@@ -182,6 +182,10 @@ static const struct option_alias aliases[] = {
      NULL},
     {"cluster health", "--watch|-w", ALIAS_ADVICE,
      "Use --until-healthy, or `watch flotilla cluster health`", NULL},
+    {"cluster force-recover|cluster fork", "--command-config|"
+     "--bootstrap-server|-b", ALIAS_ADVICE, "This command does not connect to a "
+     "cluster. Run it on a stopped broker's machine, or in a container with "
+     "that broker's volume", NULL},
     {"server", "--override", ALIAS_RENAME, "define", NULL},
 };
 

@@ -89,6 +89,13 @@ struct where where_option(const struct cli *cli, const char *option,
         return (struct where){.kind = WHERE_TIME, .n = n};
     }
     if (!parse_number(text, &n) || n == INT64_MIN) {
+        if (text[0] != '@' && strchr(text, ':') != NULL &&
+            strcmp(option, "offset") == 0) {
+            cli_usage(cli,
+                      "--%s %s: expected one position. Use --exit to stop at "
+                      "the end, or --offset FROM --until TO for a range.",
+                      option, text);
+        }
         cli_usage(cli, "--%s %s: expected " WHERE_WORDS ".", option, text);
     }
     if (n == 0 && text[0] == '-') {

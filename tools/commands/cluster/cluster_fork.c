@@ -6,7 +6,7 @@
 #include "base/env/env_uv.h"
 #include "base/mem.h"
 #include "metadata/member/identity.h"
-#include "tools/server/config_load.h"
+#include "tools/commands/cluster/local_health.h"
 #include "tools/cli/output.h"
 
 const struct cli_option cluster_fork_options[] = {
@@ -95,7 +95,7 @@ int cluster_fork_run(struct cli *cli)
     if (cli_argument(cli, 0)[0] == '\0') {
         cli_usage(cli, "NAME must not be empty.");
     }
-    char *data = config_load_data(cli);
+    char *data = local_data_directory(cli);
     if (data == NULL) {
         cli_usage(cli,
                   "Specify the copied data directory with --config FILE or -D "

@@ -26,6 +26,8 @@ static const char *const usual[] = {
     "/var/lib/kafka/data/flotilla", "/bitnami/kafka/data",
     "/var/lib/flotilla/data",       "/tmp/kafka-logs"};
 #define IMAGE_DIRS 3
+#define IMAGE_DEFAULTS 4 /* with that on a volume of Bitnami's */
+#define IMAGE_SCRIPT "/etc/kafka/docker/data-directory"
 
 /* Returns the socket, or -1 with errno set. The path goes through a descriptor,
  * because the kernel limits socket paths to about 100 bytes. */
@@ -150,6 +152,25 @@ bool local_find(const struct cli *cli, char data[LIMIT_PATH])
         close(fd);
     }
     return fd >= 0;
+}
+
+char *local_data_directory(const struct cli *cli)
+{
+    char *told = config_load_data(cli);
+    if (told != NULL || access(IMAGE_SCRIPT, F_OK) != 0) {
+        return told;
+    }
+    const char *found = NULL;
+    int n_found = 0;
+    for (size_t i = 0; i < IMAGE_DEFAULTS; i++) {
+        char path[LIMIT_PATH];
+        snprintf(path, sizeof path, "%s/meta.properties", usual[i]);
+        if (access(path, F_OK) == 0) {
+            found = usual[i];
+            n_found++;
+        }
+    }
+    return n_found == 1 ? mem_strdup(found) : NULL;
 }
 
 int local_health_run(const struct cli *cli)

@@ -18,4 +18,8 @@ bool local_find(const struct cli *cli, char data[LIMIT_PATH]);
  * status code on, NUL-terminated. False if no response arrives in time. */
 bool local_get(const char *data, const char *path, struct buffer *answer);
 
+/* The configured data directory or, in the image, the only default one that has
+ * a broker's data. NULL if there is none. The caller frees it. */
+char *local_data_directory(const struct cli *cli);
+
 #endif

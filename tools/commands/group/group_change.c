@@ -109,8 +109,9 @@ int group_delete_run(struct cli *cli)
         return status;
     }
     status = EXIT_REFUSED;
-    if (cli_confirmed(cli, "Delete %d group(s) and their committed offsets?",
-                      cli_n_arguments(cli))) {
+    if (cli_confirmed(cli,
+                      "Delete %d group(s) and their committed offsets: %s?",
+                      cli_n_arguments(cli), cli_argument_names(cli))) {
         status = risks_report_deletions(
             cli, &preview, "group",
             cli_has(cli, "dry-run") ? dry_delete_groups : delete_groups);

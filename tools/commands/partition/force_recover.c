@@ -275,7 +275,7 @@ static const char *cluster_of(const char *data)
 int cluster_recover_run(struct cli *cli)
 {
     char running[LIMIT_PATH], path[LIMIT_PATH];
-    char *data = config_load_data(cli);
+    char *data = local_data_directory(cli);
     int status = EXIT_DONE;
     cli_output(cli);
     if (data == NULL) {

@@ -1140,6 +1140,13 @@ static void check_group(const struct cli *cli)
     struct where where = where_option(cli, "offset", "beginning");
     cli_once(cli, "group");
     if (group == NULL) {
+        const char *property = client_property(cli, "group.id", NULL);
+        if (property != NULL) {
+            cli_fail(cli, EXIT_DONE,
+                     "The property group.id is ignored. To join the group and "
+                     "commit offsets, use --group %s.",
+                     property);
+        }
         return;
     }
     if (group[0] == '\0') {

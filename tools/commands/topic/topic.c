@@ -661,8 +661,8 @@ int topic_delete_run(struct cli *cli)
     if (status != EXIT_DONE) {
         return status;
     }
-    if (!cli_confirmed(cli, "Delete %d topic(s) and all their records?",
-                       cli_n_arguments(cli))) {
+    if (!cli_confirmed(cli, "Delete %d topic(s) and all their records: %s?",
+                       cli_n_arguments(cli), cli_argument_names(cli))) {
         status = EXIT_REFUSED;
     } else if (cli_has(cli, "id") ||
                (cli_has(cli, "now") &&
