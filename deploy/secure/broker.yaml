@@ -26,4 +26,6 @@ services:
       FLOTILLA_DEFAULT_REPLICATION_FACTOR: 3
       FLOTILLA_MIN_INSYNC_REPLICAS: 2
       FLOTILLA_TOPIC_DELETE_GRACE_MS: 3600000
+      # BOOTSTRAP_TOPICS: orders:12:3,payments:6:3
+      BOOTSTRAP_TOPICS_COMMAND_CONFIG: /etc/kafka/secrets/admin.properties
       # Any key of server.properties can be set here, with _ in place of dots.

@@ -61,6 +61,7 @@ for broker in "$@"; do
     rm new.key
     mkdir -p "$broker"
     cp ca.pem users "$broker"
+    sed 's#=secrets/#=/etc/kafka/secrets/#' admin.properties >"$broker/admin.properties"
     mv new.pem "$broker/broker.pem" # a running broker never sees half a file
     echo "Issued secrets/$broker/broker.pem"
 done

@@ -207,3 +207,27 @@ def test_the_pages_steps(reader, build, flotilla, first):
     assert reader.inspect("{{.RestartCount}}") == ["0"] * 3
     assert writer.errors == []
     assert sorted(shop("consume orders -e").stdout.encode().split()) == sorted(writer.acknowledged)
+
+
+def test_bootstrap_topics_and_two_lost_volumes(reader):
+    shutil.copytree(REPOSITORY / "deploy/secure", reader.folder)
+    settings = reader.folder / "broker.yaml"
+    settings.write_text(settings.read_text() + "      BOOTSTRAP_TOPICS: orders:2\n")
+    reader.env["FLOTILLA_IMAGE"] = NEW
+    reader.functions = 'flotilla() { docker compose run --rm admin "$@"; }\n'
+    reader.shell("./secrets.sh flotilla-0 flotilla-1 flotilla-2; docker compose up -d")
+    until(
+        lambda: reader.inspect("{{.State.Health.Status}}") == ["healthy"] * 3,
+        lambda: "the containers are not healthy",
+    )
+    reader.shell("echo kept | flotilla produce orders")
+    reader.shell(
+        "docker compose rm --stop --force flotilla-1 flotilla-2;"
+        "docker volume rm cluster_data-1 cluster_data-2; docker compose up -d"
+    )
+    until(
+        lambda: "no controller responds" in reader.shell("docker compose logs flotilla-1"),
+        lambda: "the emptied broker does not say what it waits for",
+    )
+    reader.follow("Recovering from two lost volumes")
+    assert reader.shell("flotilla consume orders -e").split() == ["kept"]
