@@ -17,7 +17,8 @@ static void append_escaped(struct buffer *text, const char *from,
         if ((unsigned char)*at < ' ' || *at == '\\' ||
             strchr(also, *at) != NULL ||
             (*at == ' ' && (at == from || at[1] == '\0'))) {
-            snprintf(escape, sizeof escape, "\\u%04x", (unsigned)*at);
+            snprintf(escape, sizeof escape, "\\u%04x",
+                     (unsigned)(unsigned char)*at);
             buffer_append(text, escape, strlen(escape));
         } else {
             buffer_append(text, at, 1);
