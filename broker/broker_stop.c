@@ -52,6 +52,9 @@ static void shard_stopped(struct env_post *post)
     broker_check(b);
     if (b->n_stopped == b->options.n_shards) {
         startup_files_restore_now(b);
+        if (b->options.front->stopped != NULL) {
+            b->options.front->stopped(b);
+        }
         if (b->metadata_diverged) {
             diverged_set_metadata_aside(b);
         } else {

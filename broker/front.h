@@ -57,6 +57,9 @@ struct broker_front {
      * Then calls `closed` once, asynchronously. */
     void (*shard_close)(struct broker_shard *s, uint32_t ms,
                         void (*closed)(void *arg), void *arg);
+    /* Called on shard 0 when all shards have stopped cleanly. It may block and
+     * read any shard's state. May be NULL. */
+    void (*stopped)(struct broker *b);
     /* Opens a client listener. ERR_BUSY: the port is in use. */
     enum err (*listen)(struct broker_shard *first, const char *address,
                        const char *name, struct listener **out);

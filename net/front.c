@@ -26,6 +26,8 @@
 #include "auth/sasl.h"
 #include "net/store_settings.h"
 #include "net/quota/throttle.h"
+#include "net/usage/last_use.h"
+#include "net/usage/topic_clients.h"
 #include "net/usage/usage.h"
 #include "net/route/router.h"
 #include "schema/apis.h"
@@ -282,6 +284,8 @@ static void front_shard_open(struct broker_shard *s)
     }
     s->clients->usage =
         usage_new(s->index, env_wall_ms(s->env), env_now_ms(s->env));
+    s->clients->topic_clients = topic_clients_new();
+    s->clients->last_use = last_use_open(s);
     s->clients->instances = instance_copies_new();
     s->clients->share_sessions = share_sessions_new();
     s->clients->fetch_sessions = fetch_sessions_new(
@@ -306,6 +310,8 @@ static void front_shard_free(struct broker_shard *s)
         env_tls_free(s->clients->tls);
     }
     usage_free(s->clients->usage);
+    last_use_free(s->clients->last_use);
+    topic_clients_free(s->clients->topic_clients);
     instance_copies_free(s->clients->instances);
     fetch_sessions_free(s->clients->fetch_sessions);
     share_sessions_free(s->clients->share_sessions);
@@ -348,6 +354,7 @@ static void front_shard_close(struct broker_shard *s, uint32_t ms,
             link_sync_close(s->clients->link_sync, one_closed, closing);
         instance_copies_stop_expiry(s->clients->instances);
     }
+    last_use_stop(s->clients->last_use);
     link_shard_close(s, one_closed, closing);
     if (s->clients->tls != NULL) {
         closing->n_left++;
@@ -377,6 +384,7 @@ const struct broker_front net_front = {
     .shard_free = front_shard_free,
     .shard_changed = link_shard_changed,
     .shard_close = front_shard_close,
+    .stopped = last_use_save,
     .listen = listener_open,
     .unlisten = listener_close,
     .produced = front_produced,

@@ -19,6 +19,8 @@ struct shard_clients {
     struct share_sessions *share_sessions;
     struct usage *usage;  /* per-client traffic (net/usage/usage.h) */
     struct login *logins; /* the queue of slow logins */
+    struct topic_clients *topic_clients; /* net/usage/topic_clients.h */
+    struct last_use *last_use;           /* net/usage/last_use.h */
     /* HTTP state (http/front.h); NULL without an HTTP listener. */
     struct rest_shard *rest;
     /* The schema registry (registry/service/service.h); NULL except on shard 0.

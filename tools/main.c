@@ -49,6 +49,7 @@
 #include "tools/commands/tier/tier_inspect.h"
 #include "tools/commands/topic/topic.h"
 #include "tools/commands/topic/topic_change.h"
+#include "tools/commands/topic/topic_clients.h"
 #include "tools/commands/topic/topic_deleted.h"
 #include "tools/commands/txn/txn_command.h"
 #include "tools/commands/security/user_command.h"
@@ -83,6 +84,9 @@ static const struct command commands[] = {
     {"topic describe", "TOPIC...", CLI_ANY,
      "Show partitions and configuration.",
      NULL, topic_describe_options, topic_describe_run},
+    {"topic clients", "[TOPIC...]", CLI_ANY,
+     "Show who writes and reads a topic.",
+     topic_clients_more, topic_clients_options, topic_clients_run},
     {"topic alter", "TOPIC", 1, "Change a topic's configuration.",
      NULL, topic_alter_options, topic_alter_run},
     {"topic add-partitions", "TOPIC", 1, "Add partitions to a topic.",
@@ -274,7 +278,7 @@ static const struct command commands[] = {
      acl_more, acl_options, acl_deny_run},
     {"acl remove", "USER OPERATION RESOURCE", 3,
      "Remove an ACL.",
-     acl_more, acl_options, acl_remove_run},
+     acl_more, acl_remove_options, acl_remove_run},
     {"acl list", "", 0, "List the ACLs.",
      NULL, acl_list_options, acl_list_run},
     {"acl test", "USER OPERATION RESOURCE", 3,

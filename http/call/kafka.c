@@ -16,6 +16,8 @@
 #include "schema/offset_commit.h"
 
 #define CLIENT_ID "flotilla-http"
+/* Brokers do not count the console's reads as a use of a topic. */
+#define CONSOLE_ID "flotilla-console"
 #define BACKOFF_FIRST_MS 10
 #define BACKOFF_MAX_MS 250
 
@@ -329,10 +331,13 @@ struct route_identity rest_identity_of(struct rest_call *call)
 {
     const struct call *c = call_of(call);
     ASSERT(call->user != NULL);
-    return (struct route_identity){.principal = call->user,
-                                   .host = c->identity.host,
-                                   .listener = c->home->settings.security.name,
-                                   .client_id = CLIENT_ID};
+    bool is_console = http_text_is(
+        http_request_field(&call->request, "x-requested-with"), CONSOLE_ID);
+    return (struct route_identity){
+        .principal = call->user,
+        .host = c->identity.host,
+        .listener = c->home->settings.security.name,
+        .client_id = is_console ? CONSOLE_ID : CLIENT_ID};
 }
 
 void rest_kafka_with(struct rest_call *call, const struct rest_kafka_options *o)

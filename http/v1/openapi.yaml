@@ -233,6 +233,43 @@ paths:
         "204": {description: Done.}
         default: {$ref: "#/components/responses/Error"}
 
+  /v1/topics/{topic}/clients:
+    parameters: [{$ref: "#/components/parameters/topic"}]
+    get:
+      operationId: listTopicClients
+      summary: List the clients that write or read a topic, or were denied
+      description: Needs Describe on the topic, and Describe and DescribeConfigs on the cluster.
+      responses:
+        "200":
+          description: Clients, in no particular order.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [complete_ms, complete_reason, silent_brokers, topic_idle_ms, clients]
+                properties:
+                  complete_ms: {type: integer, description: No client of this period is missing. 0 if a broker is silent.}
+                  complete_reason: {type: string, description: What happened at the beginning of that period.}
+                  silent_brokers: {type: array, items: {type: integer}}
+                  topic_idle_ms: {type: integer, description: The topic has been unused for at least this long.}
+                  clients:
+                    type: array
+                    items:
+                      type: object
+                      required: [role, user, client_id, host, library, bytes, records, bytes_per_second, idle_ms, notes]
+                      properties:
+                        role: {type: string, enum: [writes, reads, denied, backup, link, console]}
+                        user: {type: string}
+                        client_id: {type: string, description: As the client reports it.}
+                        host: {type: string, description: An asterisk if the row is the sum of several clients.}
+                        library: {type: [string, "null"], description: As the client reports it.}
+                        bytes: {type: integer}
+                        records: {type: integer}
+                        bytes_per_second: {type: integer}
+                        idle_ms: {type: integer, description: The time since the client was last seen.}
+                        notes: {type: array, items: {type: string}}
+        default: {$ref: "#/components/responses/Error"}
+
   /v1/topics/{topic}/configs:
     parameters: [{$ref: "#/components/parameters/topic"}]
     get:

@@ -70,6 +70,7 @@ static const struct rest_route routes[] = {
     {"GET", "/v1/topics/{topic}", v1_topic_describe, 0},
     {"PATCH", "/v1/topics/{topic}", v1_topic_grow, REST_NO_QUERY},
     {"DELETE", "/v1/topics/{topic}", v1_topic_delete, REST_NO_QUERY},
+    {"GET", "/v1/topics/{topic}/clients", v1_topic_clients, 0},
     {"GET", "/v1/topics/{topic}/configs", v1_config_describe, 0},
     {"PATCH", "/v1/topics/{topic}/configs", v1_config_alter, REST_NO_QUERY},
     {"GET", "/v1/groups", v1_group_list, 0},

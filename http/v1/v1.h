@@ -20,6 +20,9 @@ void v1_topic_delete(struct rest_call *call);
 void v1_config_describe(struct rest_call *call);
 void v1_config_alter(struct rest_call *call);
 
+/* topic_clients.c */
+void v1_topic_clients(struct rest_call *call);
+
 /* groups.c */
 void v1_group_list(struct rest_call *call);
 void v1_group_describe(struct rest_call *call);

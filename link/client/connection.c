@@ -333,11 +333,14 @@ static void write_request(struct source_connection *c,
                           const struct codec_api *api,
                           const struct source_call *call)
 {
+    const struct source_settings *s = c->client->settings;
+    bool has_own_id = call->api == API_FETCH && s->fetch_client_id != NULL;
     struct request_header header = {
         .request_api_key = call->api,
         .request_api_version = (int16_t)call->version,
         .correlation_id = c->correlation,
-        .client_id = wire_str_of(c->client->settings->client_id),
+        .client_id =
+            wire_str_of(has_own_id ? s->fetch_client_id : s->client_id),
     };
     struct wire_writer writer;
     wire_writer_init(&writer, 0);

@@ -112,6 +112,7 @@ static const char *operations_of(int16_t api, int16_t code)
         case API_DESCRIBE_AUDIT:
         case API_DESCRIBE_LINKS:
         case API_DESCRIBE_STATISTICS:
+        case API_DESCRIBE_TOPIC_USAGE:
             return "`describe` and `describe-configs`";
         case API_ALTER_LINK:
         case API_RESTORE_SETTINGS:

@@ -24,6 +24,7 @@ struct source_settings {
     const char **bootstrap; /* "host:port" */
     int n_bootstrap;
     const char *client_id;
+    const char *fetch_client_id; /* replaces it in Fetch requests, if set */
     uint32_t request_timeout_ms, connect_timeout_ms;
     uint32_t backoff_ms, backoff_max_ms;
     uint32_t fetch_wait_ms, fetch_bytes, fetch_partition_bytes;

@@ -10,6 +10,8 @@
 #include "net/wire/connection.h"
 #include "net/front.h"
 #include "metadata/image/topic_history.h"
+#include "net/usage/request_usage.h"
+#include "schema/apis.h"
 
 /* Bit masks of the ACL operations that apply to each resource type. */
 #define TOPIC_OPERATIONS 3576
@@ -74,6 +76,20 @@ enum kafka_error access_topic_name(const struct request *rq, enum access op,
     return authorize(rq, op, ACL_TOPIC, name, KAFKA_TOPIC_AUTHORIZATION_FAILED);
 }
 
+/* A client without any permission gets no further than Metadata. */
+static void count_denied(const struct request *rq, enum access op,
+                         const struct image_topic *topic)
+{
+    int flag = op == ACCESS_WRITE            ? CLIENT_DENIED_WRITE
+               : op == ACCESS_READ           ? CLIENT_DENIED_READ
+               : rq->api_key == API_METADATA ? CLIENT_DENIED_DESCRIBE
+                                             : 0;
+    if (topic != NULL && flag != 0) {
+        topic_clients_add(request_topic_clients(rq), &topic->id, ROLE_DENIED,
+                          (struct client_use){.flags = flag});
+    }
+}
+
 enum kafka_error access_topic(const struct request *rq, enum access op,
                               struct wire_str name, const struct uuid *id,
                               const struct image_topic **topic)
@@ -89,6 +105,7 @@ enum kafka_error access_topic(const struct request *rq, enum access op,
     enum kafka_error e =
         access_topic_name(rq, op, by_id ? wire_str_of((*topic)->name) : name);
     if (e != KAFKA_NONE) {
+        count_denied(rq, op, *topic);
         *topic = NULL;
         return e;
     }

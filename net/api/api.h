@@ -64,6 +64,7 @@ void api_free_tier(struct request *rq);
 void api_delete_records(struct request *rq);
 void api_describe_producers(struct request *rq);
 void api_describe_statistics(struct request *rq);
+void api_describe_topic_usage(struct request *rq);
 void api_backup_catalog(struct request *rq);
 void api_hold_commits(struct request *rq);
 void api_backup_offsets(struct request *rq);

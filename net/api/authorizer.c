@@ -56,6 +56,11 @@ bool authorizer_is_super(const char *super_users, struct wire_str user)
     return false;
 }
 
+bool authorizer_has_super(const struct authorizer *a, struct wire_str user)
+{
+    return authorizer_is_super(a->super_users, user);
+}
+
 bool authorizer_allows(const struct authorizer *a, const struct acls *acls,
                        struct acl_question *q)
 {

@@ -14,6 +14,8 @@ void authorizer_free(struct authorizer *authorizer);
 
 /* Whether `super.users` lists "User:" with exactly this authenticated name. */
 bool authorizer_is_super(const char *super_users, struct wire_str user);
+bool authorizer_has_super(const struct authorizer *authorizer,
+                          struct wire_str user);
 bool authorizer_allows(const struct authorizer *authorizer,
                        const struct acls *acls, struct acl_question *question);
 /* Whether the operation is allowed on at least one resource of the type. */

@@ -41,6 +41,7 @@ static const struct {
     {API_DELETE_RECORDS, api_delete_records},
     {API_DESCRIBE_PRODUCERS, api_describe_producers},
     {API_DESCRIBE_STATISTICS, api_describe_statistics},
+    {API_DESCRIBE_TOPIC_USAGE, api_describe_topic_usage},
     {API_BACKUP_CATALOG, api_backup_catalog},
     {API_HOLD_COMMITS, api_hold_commits},
     {API_BACKUP_OFFSETS, api_backup_offsets},

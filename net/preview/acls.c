@@ -274,6 +274,21 @@ void preview_check_acls(struct preview *p)
     p->next = ask_if_open;
 }
 
+const struct preview_change *preview_revoking_change(
+    const struct preview *p, struct acl_question question)
+{
+    const struct acls_stage *s = p->acls;
+    if (s == NULL || !s->listed) {
+        return NULL;
+    }
+    question.allow_without = s->open;
+    struct acl_decision before = acls_decide(&s->all, &question);
+    return before.allowed && before.by != NULL &&
+                   !acls_decide(&s->remaining, &question).allowed
+               ? s->removed_by[before.by - s->all.list]
+               : NULL;
+}
+
 void preview_free_acls(struct preview *p)
 {
     if (p->acls != NULL) {

@@ -22,6 +22,7 @@ static const struct preview_operation_info operations[PREVIEW_UNKNOWN] = {
     [PREVIEW_REDRIVE] = {"redrive", ACL_GROUP, ACL_READ, false},
     [PREVIEW_ADD_ACL] = {"add-acl", ACL_CLUSTER, ACL_ALTER, false},
     [PREVIEW_REMOVE_ACL] = {"remove-acl", ACL_CLUSTER, ACL_ALTER, false},
+    [PREVIEW_DELETE_USER] = {"delete-user", ACL_CLUSTER, ACL_ALTER, false},
     [PREVIEW_DELETE_SCHEMA] = {"delete-schema", 0, 0, false},
     [PREVIEW_DRAIN_BROKER] = {"drain-broker", ACL_CLUSTER, ACL_ALTER_CONFIGS,
                               false},

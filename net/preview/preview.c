@@ -68,9 +68,8 @@ static bool admit_risk(struct preview *p)
     return true;
 }
 
-/* Returns the array with space for one more element. Its capacity is the next
- * power of two. */
-static void *grown(struct preview *p, void *array, int32_t n, size_t size)
+/* The capacity is the next power of two. */
+void *preview_grown(struct preview *p, void *array, int32_t n, size_t size)
 {
     if ((n & (n - 1)) != 0) {
         return array;
@@ -99,7 +98,8 @@ void preview_add_risks(struct preview *p, struct preview_change *c,
     struct preview_changes_response_result *out = c->out;
     for (const struct risk *r = first; r != NULL && admit_risk(p);
          r = r->next) {
-        out->risks = grown(p, out->risks, out->n_risks, sizeof *out->risks);
+        out->risks =
+            preview_grown(p, out->risks, out->n_risks, sizeof *out->risks);
         out->risks[out->n_risks++] = to_wire(p, resource, name, r);
     }
 }
@@ -115,8 +115,8 @@ void preview_add_partition_risk(struct preview *p, struct preview_change *c,
         return;
     }
     p->n_risks++;
-    out->partitions =
-        grown(p, out->partitions, out->n_partitions, sizeof *out->partitions);
+    out->partitions = preview_grown(p, out->partitions, out->n_partitions,
+                                    sizeof *out->partitions);
     out->partitions[out->n_partitions++] =
         (struct preview_changes_response_partition){
             .topic = wire_str_of(arena_strdup(p->results, partition->topic)),
@@ -307,12 +307,17 @@ static void ask_for_cluster(struct preview *p)
 /* ---- the life cycle ------------------------------------------------------ */
 /* Settings come before queues, because they say whose jobs to count. Validation
  * is last, because it can wait for the controller until the time is up. */
-static const preview_step_fn stages[] = {
-    read_changes,           ask_for_cluster,
-    preview_check_settings, preview_check_acls,
-    preview_check_redrives, preview_check_queues,
-    preview_check_replicas, preview_check_brokers,
-    preview_validate,       NULL};
+static const preview_step_fn stages[] = {read_changes,
+                                         ask_for_cluster,
+                                         preview_check_settings,
+                                         preview_check_acls,
+                                         preview_check_redrives,
+                                         preview_check_queues,
+                                         preview_check_replicas,
+                                         preview_check_brokers,
+                                         preview_check_clients,
+                                         preview_validate,
+                                         NULL};
 
 void preview_end_stage(struct preview *p)
 {
@@ -347,6 +352,7 @@ struct preview *preview_new(const struct preview_changes_request *request,
                           .next = stages[0]};
     p->changes = arena_array(&p->arena, n, sizeof *p->changes);
     preview_changes_response_init(p->out);
+    p->out->clients_gap = WIRE_NULL_STR;
     p->out->gaps = arena_array(arena, GAPS_MAX, sizeof *p->out->gaps);
     p->out->results = arena_array(arena, n, sizeof *p->out->results);
     p->out->n_results = request->n_changes;

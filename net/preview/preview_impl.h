@@ -35,7 +35,7 @@ struct preview {
     struct arena *results;
     struct arena arena; /* lives as long as the preview */
     struct preview_change *changes;
-    size_t n_risks;
+    size_t n_risks, n_clients;
 
     int stage;
     int at; /* the stage's position in `changes` */
@@ -84,6 +84,8 @@ bool preview_has(const struct preview *p, enum preview_operation operation);
 
 /* A NUL-terminated copy; null becomes "". */
 char *preview_text(struct arena *arena, struct wire_str text);
+/* Returns an array of the response with space for one more element. */
+void *preview_grown(struct preview *p, void *array, int32_t n, size_t size);
 /* These copy their strings. `resource` is a noun such as "topic". */
 void preview_add_risks(struct preview *p, struct preview_change *c,
                        const char *resource, const char *name,
@@ -104,6 +106,7 @@ void preview_check_redrives(struct preview *p);
 void preview_check_queues(struct preview *p);
 void preview_check_brokers(struct preview *p);
 void preview_check_acls(struct preview *p);
+void preview_check_clients(struct preview *p);
 
 /* Sets has_risky_key and changes_default. */
 void preview_classify_settings(struct preview_change *c);
@@ -112,6 +115,10 @@ void preview_classify_settings(struct preview_change *c);
 void preview_watch_jobs(struct preview *p, struct preview_change *c,
                         bool of_group, const char *name, const char *key);
 bool preview_renames(const struct preview_change *c);
+/* The removal of an ACL after which the operation is no longer allowed, or
+ * NULL. Call after the stage of ACLs. */
+const struct preview_change *preview_revoking_change(
+    const struct preview *p, struct acl_question question);
 
 void preview_free_settings(struct preview *p);
 void preview_free_queues(struct preview *p);

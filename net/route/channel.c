@@ -30,6 +30,11 @@ static void transmit(struct route_channel *channel, enum envelope_kind kind,
                          .sequence = call != NULL ? call->sequence : 0,
                          .hurried = call != NULL && call->hurried,
                          .client = *channel->client};
+    /* Only the first request opens the connection on the other broker. */
+    if (e.sequence > 0 ||
+        image_level(channel->shard->image) < ENVELOPE_LIBRARY_LEVEL) {
+        e.client.library[0] = '\0';
+    }
     struct wire_writer head;
     wire_writer_init(&head, 0);
     envelope_write(&head, &e);

@@ -5,6 +5,7 @@
 /* Replaces the enum client_view in an envelope, to mark a client inside a
  * broker. Such a client always has VIEW_DIRECT. */
 #define VIEW_INTERNAL 127
+#define VIEW_HAS_LIBRARY 0x80
 
 void envelope_write(struct wire_writer *w, const struct envelope *e)
 {
@@ -19,11 +20,15 @@ void envelope_write(struct wire_writer *w, const struct envelope *e)
                                    e->client.principal.n};
     wire_write_i64(w, (int64_t)e->sequence);
     wire_write_bool(w, e->hurried);
-    wire_write_i8(
-        w, (int8_t)(e->client.internal ? VIEW_INTERNAL : e->client.view));
+    bool has_library = e->client.library[0] != '\0';
+    int view = e->client.internal ? VIEW_INTERNAL : (int)e->client.view;
+    wire_write_i8(w, (int8_t)(view | (has_library ? VIEW_HAS_LIBRARY : 0)));
     wire_write_bytes(w, principal, false, false);
     wire_write_string(w, wire_str_of(e->client.host), false, false);
     wire_write_string(w, wire_str_of(e->client.listener), false, false);
+    if (has_library) {
+        wire_write_string(w, wire_str_of(e->client.library), false, false);
+    }
 }
 
 /* The caller must have zeroed `out`. */
@@ -47,9 +52,11 @@ static int read_enum(struct wire_reader *r, int count)
     return value;
 }
 
-static void read_view(struct wire_reader *r, struct request_client *client)
+/* Returns whether the envelope has a library. */
+static bool read_view(struct wire_reader *r, struct request_client *client)
 {
-    uint8_t view = (uint8_t)wire_read_i8(r);
+    uint8_t byte = (uint8_t)wire_read_i8(r);
+    int view = byte & ~VIEW_HAS_LIBRARY;
     if (view < VIEW_COUNT) {
         client->view = (enum client_view)view;
     } else if (view == VIEW_INTERNAL) {
@@ -57,6 +64,7 @@ static void read_view(struct wire_reader *r, struct request_client *client)
     } else {
         wire_fail(r, ERR_INVALID);
     }
+    return (byte & VIEW_HAS_LIBRARY) != 0;
 }
 
 bool envelope_read(struct wire_reader *r, struct envelope *e)
@@ -69,12 +77,15 @@ bool envelope_read(struct wire_reader *r, struct envelope *e)
     if (e->kind == ENVELOPE_REQUEST) {
         e->sequence = (uint64_t)wire_read_i64(r);
         e->hurried = wire_read_bool(r);
-        read_view(r, &e->client);
+        bool has_library = read_view(r, &e->client);
         struct wire_bytes user = wire_read_bytes(r, false, false);
         e->client.principal = (struct wire_str){(const char *)user.p, user.n};
         read_text(r, e->client.host, sizeof e->client.host);
         read_text(r, e->listener, sizeof e->listener);
         e->client.listener = e->listener;
+        if (has_library) {
+            read_text(r, e->client.library, sizeof e->client.library);
+        }
     }
     return r->err == ERR_OK;
 }

@@ -3,8 +3,8 @@
  *
  *   i8 kind, i64 incarnation, i64 connection, i64 generation
  *   with ENVELOPE_REQUEST: i64 sequence, bool hurried, i8 view,
- *   bytes principal, string host, string listener, and then the Kafka request
- *   without its size
+ *   bytes principal, string host, string listener, string library if the view
+ *   has the bit 0x80, and then the Kafka request without its size
  *
  * The status of the response to an ENVELOPE_REQUEST is:
  *   ERR_OK            the body is the Kafka response with its size, or empty
@@ -16,8 +16,12 @@
 #ifndef NET_ROUTE_ENVELOPE_H
 #define NET_ROUTE_ENVELOPE_H
 
+#include "base/feature_level.h"
 #include "config/listeners.h"
 #include "net/wire/request.h"
+
+/* From this feature level on, all brokers can read the library. */
+#define ENVELOPE_LIBRARY_LEVEL LEVEL_TXN_ADDITIONS
 
 enum envelope_kind {
     ENVELOPE_REQUEST,
@@ -34,7 +38,7 @@ struct envelope {
     uint64_t generation; /* rises when a channel starts again */
     uint64_t sequence;   /* from 0 in each generation */
     bool hurried;
-    struct request_client client; /* principal, host, listener and view */
+    struct request_client client; /* its names and its view */
     /* Storage for the client's listener name after envelope_read. */
     char listener[CONFIG_LISTENER_NAME_MAX];
 };

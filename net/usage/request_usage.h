@@ -3,6 +3,7 @@
 #define NET_USAGE_REQUEST_USAGE_H
 
 #include "net/front.h"
+#include "net/usage/topic_clients.h"
 #include "net/usage/usage.h"
 #include "net/wire/request.h"
 
@@ -21,6 +22,27 @@ static inline void request_count_traffic(const struct request *rq,
                                          struct usage_traffic traffic)
 {
     usage_add_request(request_usage(rq), request_usage_client(rq), traffic);
+}
+
+/* The shard's table, with the request's client selected. The selection lasts
+ * until another request is handled. */
+static inline struct topic_clients *request_topic_clients(
+    const struct request *rq)
+{
+    struct topic_clients *table = rq->shard->clients->topic_clients;
+    topic_clients_select(
+        table, rq->client->connection, request_usage_client(rq),
+        wire_str_of(rq->client->library), (int64_t)env_now_ms(rq->env));
+    return table;
+}
+
+/* Flotilla's own readers are known by their client ids. */
+static inline enum client_role request_reader_role(const struct request *rq)
+{
+    return wire_str_is(rq->client_id, "flotilla-backup")    ? ROLE_BACKUP
+           : wire_str_is(rq->client_id, "flotilla-link")    ? ROLE_LINK
+           : wire_str_is(rq->client_id, "flotilla-console") ? ROLE_CONSOLE
+                                                            : ROLE_READS;
 }
 
 #endif

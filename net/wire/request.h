@@ -20,6 +20,8 @@ enum client_view {
     VIEW_COUNT
 };
 
+#define CLIENT_LIBRARY_MAX 63
+
 /* Who asks; lives as long as its connection. */
 struct request_client {
     struct wire_str principal; /* of a user, without "User:" */
@@ -40,6 +42,11 @@ struct request_client {
     bool librdkafka; /* by the software name in its ApiVersions request */
     node_id entry;   /* the broker of that router */
     struct route_client *route; /* the router's state, or NULL */
+    /* "NAME VERSION" from its ApiVersions request, truncated; or empty. */
+    char library[CLIENT_LIBRARY_MAX + 1];
+    /* The share session's version when its topics were last counted, and the
+     * time of that. */
+    uint64_t share_version, share_counted_ms;
 };
 /* Who has not proved to be anybody. */
 #define CLIENT_ANONYMOUS WIRE_STR("ANONYMOUS")

@@ -11,7 +11,7 @@ READING_APIS = """
     ApiVersions BackupOffsets ExplainGroup Fetch FindCoordinator Metadata OffsetFetch
     OffsetForLeaderEpoch PreviewChanges SaslAuthenticate SaslHandshake SelectBroker VerifyTier
 """
-READING_WORDS = "audit check describe explain get health list moves show status test verify"
+READING_WORDS = "audit check clients describe explain get health list moves show status test verify"
 LOCAL_COMMANDS = "chaos completion debug dev export generate log man profile server top"
 READING_ROUTES = {
     "POST /v1/risks",
@@ -105,7 +105,7 @@ def test_the_audit_log_covers_the_apis_of_previewed_risks():
     """The others carry no risk, or too little of the change to find one."""
     exempt = {
         *("CreateAcls", "OffsetCommit", "OffsetDelete", "AlterReplicaLogDirs", "DrainBroker"),
-        *("RedriveShareGroup", "RestoreRecords", "RestoreSettings"),
+        *("RedriveShareGroup", "RestoreRecords", "RestoreSettings", "AlterUserScramCredentials"),
     }
     previewed = {api for row in rows() if row["preview"] for api in row["apis"].split(", ") if api}
     assert previewed - exempt == api_names(source("net/preview/from_request.c"))

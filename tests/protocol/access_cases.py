@@ -552,6 +552,7 @@ OWN_CASES = [
     ),
     ("rest_instance", 0, "acc-g", {"group_id": "acc-g", "name": "one"}),
     ("describe_statistics", 0, "clients", {"include_clients": True}),
+    ("describe_topic_usage", 0, "clients", {"include_clients": True, "topics": []}),
     ("unregister_controller", 0, "99", {"controller_id": 99}),
     (
         *("streams_group_topology_description_update", 0, "acc-app"),

@@ -25,3 +25,19 @@ void quantity_show_as_size(json_t *rows, const char *key)
         }
     }
 }
+
+const char *quantity_ago(int64_t ms, char text[QUANTITY_AGE_SIZE])
+{
+    static const struct {
+        int64_t ms;
+        const char *name;
+    } units[] = {{86400000, "d"}, {3600000, "h"}, {60000, "min"}, {1000, "s"}};
+    for (size_t i = 0; i < sizeof units / sizeof *units; i++) {
+        if (ms >= units[i].ms) {
+            snprintf(text, QUANTITY_AGE_SIZE, "%lld %s ago",
+                     (long long)(ms / units[i].ms), units[i].name);
+            return text;
+        }
+    }
+    return "now";
+}

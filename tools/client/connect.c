@@ -103,6 +103,12 @@ static struct source_client *client_open(const struct cli *cli,
     client_check_properties(cli);
     s->client_id = arena_printf(&s->arena, "%.*s", INT16_MAX,
                                 client_property(cli, "client.id", "flotilla"));
+    /* Brokers do not count a backup's reads as a use of its topics. Its other
+     * requests keep the id, which lets it reach an unfit broker. */
+    if (strcmp(cli_command_name(cli), "backup create") == 0 &&
+        strcmp(s->client_id, "flotilla") == 0) {
+        s->fetch_client_id = "flotilla-backup";
+    }
     s->uses_tls = client_uses_tls(cli);
     s->command.tls = s->uses_tls ? client_broker_tls(cli) : NULL;
     if (client_uses_sasl(cli)) {

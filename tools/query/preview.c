@@ -84,8 +84,10 @@ const struct preview_changes_response *preview_query(
     if (ask_broker(cli, request, end_ms, arena, out)) {
         return out;
     }
-    struct preview *p =
-        preview_new(request, (struct preview_options){0}, arena);
+    /* Such a broker does not record its clients either. */
+    struct preview_changes_request local = *request;
+    local.include_clients = false;
+    struct preview *p = preview_new(&local, (struct preview_options){0}, arena);
     while (!preview_is_done(p)) {
         const struct preview_query *query = preview_step(p);
         if (query != NULL) {

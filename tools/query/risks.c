@@ -4,11 +4,13 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "tools/cli/quantity.h"
 #include "tools/cli/row.h"
 #include "tools/client/request.h"
 #include "tools/query/preview.h"
 
 #define NAMES_SHOWN 100 /* in one warning */
+#define CLIENTS_SHOWN 20
 
 /* ---- presenting ---------------------------------------------------------- */
 static json_t *row_of(const char *resource, const char *name,
@@ -132,6 +134,63 @@ json_t *risks_of_partition(const struct risk_preview *p, size_t index,
     return rows;
 }
 
+void risks_attach_clients(json_t *row,
+                          const struct preview_changes_response_result *result)
+{
+    if (result == NULL || result->n_clients == 0) {
+        return;
+    }
+    json_t *clients = json_array();
+    for (int i = 0; i < result->n_clients; i++) {
+        const struct preview_changes_response_client *c = &result->clients[i];
+        json_array_append_new(
+            clients,
+            json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:I}", "topic",
+                      output_wire(c->topic), "role", output_wire(c->role),
+                      "user", output_wire(c->user), "client_id",
+                      output_wire(c->client_id), "host", output_wire(c->host),
+                      "library",
+                      c->library.n > 0 ? output_wire(c->library) : json_null(),
+                      "idle_ms", (json_int_t)c->idle_ms));
+    }
+    json_object_set_new(row, "clients", clients);
+    if (result->more_clients > 0) {
+        row_set_number(row, "more_clients", result->more_clients);
+    }
+}
+
+/* Prints nothing without clients, and so never claims that there are none. */
+static void show_clients(const struct cli *cli,
+                         const struct preview_changes_response *r,
+                         struct arena *arena)
+{
+    int shown = 0, total = 0;
+    for (int i = 0; i < r->n_results; i++) {
+        total += r->results[i].n_clients + r->results[i].more_clients;
+        for (int k = 0; k < r->results[i].n_clients && shown < CLIENTS_SHOWN;
+             k++, shown++) {
+            const struct preview_changes_response_client *c =
+                &r->results[i].clients[k];
+            char age[QUANTITY_AGE_SIZE];
+            cli_fail(cli, EXIT_DONE,
+                     "Affected client: %s of user %s at %s (topic %s, %s, last "
+                     "seen %s).",
+                     client_text(arena, c->client_id),
+                     client_text(arena, c->user), client_text(arena, c->host),
+                     client_text(arena, c->topic), client_text(arena, c->role),
+                     quantity_ago(c->idle_ms, age));
+        }
+    }
+    if (total > shown) {
+        cli_fail(cli, EXIT_DONE,
+                 "%d more clients are affected. See `flotilla topic clients`.",
+                 total - shown);
+    }
+    if (total > 0 && r->clients_gap.n > 0) {
+        cli_fail(cli, EXIT_DONE, "%s", client_text(arena, r->clients_gap));
+    }
+}
+
 int risks_report_deletions(const struct cli *cli, const struct risk_preview *p,
                            const char *kind,
                            int (*run)(const struct cli *cli, json_t *rows))
@@ -143,6 +202,8 @@ int risks_report_deletions(const struct cli *cli, const struct risk_preview *p,
         for (size_t k = 0; k < count(p); k++) {
             if (wire_str_is(change_at(p, k)->name, row_text(row, kind))) {
                 risks_attach(row, risks_of_change(p, k));
+                risks_attach_clients(
+                    row, p->results != NULL ? &p->results[k] : NULL);
             }
         }
     }
@@ -186,6 +247,7 @@ void risks_preview(const struct cli *cli, struct risk_preview *p)
     }
     const struct preview_changes_request in = {
         .timeout_ms = client_timeout_ms(cli) / 4 + 1,
+        .include_clients = true,
         .changes = change_at(p, 0),
         .n_changes = (int32_t)count(p)};
     const struct preview_changes_response *out =
@@ -194,6 +256,7 @@ void risks_preview(const struct cli *cli, struct risk_preview *p)
         cli_fail(cli, EXIT_DONE, "Warning: %s",
                  client_text(&p->arena, out->gaps[i]));
     }
+    show_clients(cli, out, &p->arena);
     p->results = out->results;
 }
 

@@ -27,7 +27,8 @@ void risks_limit(struct risk_preview *p,
                  struct preview_changes_request_change *change,
                  const rd_kafka_topic_partition_list_t *list);
 /* Gets the risks. It takes at most half of what is left of --wait, and never
- * fails a command: it prints a warning of what could not be checked. */
+ * fails a command: it prints a warning of what could not be checked. It also
+ * prints the clients that the changes would break. */
 void risks_preview(const struct cli *cli, struct risk_preview *p);
 /* Does that, and prints the risks as warnings on standard error. */
 void risks_show(const struct cli *cli, struct risk_preview *p);
@@ -57,5 +58,9 @@ void risks_warn(const struct cli *cli, const json_t *rows);
 /* Sets the field `risks` of a command's result, unless there are none. Takes
  * over `rows`. */
 void risks_attach(json_t *result, json_t *rows);
+/* Sets the field `clients` of a row, if the change affects any. `result` may be
+ * NULL. */
+void risks_attach_clients(json_t *row,
+                          const struct preview_changes_response_result *result);
 
 #endif

@@ -66,6 +66,7 @@ const NEEDED: Partial<Record<keyof Apis, Operation[]>> = {
   describe_links: ["Describe", "DescribeConfigs"],
   describe_producers: ["Read"],
   describe_statistics: ["Describe", "DescribeConfigs"],
+  describe_topic_usage: ["Describe", "DescribeConfigs"],
   drain_broker: ["AlterConfigs"],
   incremental_alter_configs: ["AlterConfigs"],
   init_producer_id: ["Write"],

@@ -1,6 +1,6 @@
 // What a change would delete or expose, and what prevents it. The broker decides both.
 
-import { adminUnchecked, check, type RequestOf } from "../api/admin";
+import { adminUnchecked, check, type RequestOf, type ResponseOf } from "../api/admin";
 import { useQuery } from "../lib/query";
 import type { Acl } from "./acls";
 import { BROKER, type Config, type Resource, TOPIC } from "./configs";
@@ -18,6 +18,11 @@ export interface Preview {
   gaps: string[];
   /** Why the broker would reject the change. */
   obstacle?: string;
+  /** The clients of the last hour that the change would break. */
+  clients?: ResponseOf<"preview_changes">["results"][number]["clients"];
+  moreClients?: number;
+  /** Why clients may be missing. */
+  clientsGap?: string | null;
 }
 
 const NAMES_SHOWN = 10;
@@ -40,13 +45,20 @@ function byMessage(risks: (Risk & { resource: string; name: string })[], change:
 
 async function loadPreview(change?: Change): Promise<Preview> {
   if (!change) return { risks: [], gaps: [] };
-  const { gaps, results } = check(
-    await adminUnchecked("preview_changes", { changes: [change], check_obstacles: true }),
+  const { gaps, results, clients_gap } = check(
+    await adminUnchecked("preview_changes", {
+      changes: [change],
+      check_obstacles: true,
+      include_clients: true,
+    }),
   );
   return {
     risks: byMessage(results[0]?.risks ?? [], change),
     gaps,
     obstacle: results[0]?.error && (results[0].error_message ?? results[0].error),
+    clients: results[0]?.clients,
+    moreClients: results[0]?.more_clients,
+    clientsGap: clients_gap,
   };
 }
 

@@ -1,8 +1,30 @@
 // Shows in a dialog what its change would delete or expose, and what prevents it.
 
+import { ago, plural } from "../lib/format";
 import type { Query } from "../lib/query";
 import type { Preview } from "../model/risks";
 import { Notice } from "../ui/status";
+
+const CLIENTS_SHOWN = 10;
+
+function AffectedClients({ clients = [], moreClients = 0, clientsGap }: Preview) {
+  if (clients.length === 0) return null;
+  const total = clients.length + moreClients;
+  return (
+    <Notice tone="info" title={`This affects ${plural(total, "client")} of the last hour.`}>
+      {clientsGap}
+      <ul>
+        {clients.slice(0, CLIENTS_SHOWN).map((c) => (
+          <li key={JSON.stringify(c)}>
+            {c.client_id} of user {c.user} at {c.host} (topic {c.topic}, {c.role}, last seen{" "}
+            {ago(Number(c.idle_ms))})
+          </li>
+        ))}
+        {total > CLIENTS_SHOWN && <li>and {total - CLIENTS_SHOWN} more</li>}
+      </ul>
+    </Notice>
+  );
+}
 
 export function Risks({ query: { data, error } }: { query: Query<Preview> }) {
   if (error)
@@ -24,6 +46,7 @@ export function Risks({ query: { data, error } }: { query: Query<Preview> }) {
           {message}
         </Notice>
       ))}
+      <AffectedClients {...data} />
     </>
   );
 }

@@ -1,5 +1,7 @@
 /* ApiVersions: what we offer. A version that we do not know never reaches
  * this: the connection answers it in the form of version 0. */
+#include <stdio.h>
+
 #include "metadata/image/features.h"
 #include "net/api/api.h"
 #include "net/wire/connection.h"
@@ -155,6 +157,10 @@ void api_api_versions(struct request *rq)
     if (rq->api_version >= 3) {
         connection_client(rq)->librdkafka =
             is_librdkafka(in.client_software_name);
+        snprintf(connection_client(rq)->library, sizeof rq->client->library,
+                 "%.*s %.*s", (int)in.client_software_name.n,
+                 in.client_software_name.p, (int)in.client_software_version.n,
+                 in.client_software_version.p);
     }
     tell_features(rq, &out);
     if (in.include_private_apis) {

@@ -469,6 +469,14 @@ static bool reads_by_rack(const struct request *rq,
            strstr(selector, "RackAwareReplicaSelector") != NULL;
 }
 
+static bool is_other_rack(const struct request *rq, struct wire_str rack)
+{
+    const struct image_broker *self = NULL;
+    return rack.n > 0 &&
+           api_endpoint(rq->shard, broker_node(rq->shard->broker), &self) &&
+           self->rack != NULL && !wire_str_is(rack, self->rack);
+}
+
 void api_fetch(struct request *rq)
 {
     struct fetch_call *call = api_alloc(rq, 1, sizeof *call);
@@ -478,6 +486,7 @@ void api_fetch(struct request *rq)
     }
     struct fetch_request *in = &call->in;
     fetch_response_init(&call->out);
+    call->other_rack = is_other_rack(rq, in->rack_id);
     if (rq->client->routed || rq->client->forwarded) {
         /* The router keeps no sessions, and reads from leaders. */
         in->rack_id = WIRE_STR("");

@@ -59,7 +59,8 @@ struct fetch_call {
     struct fetch_request in;
     struct fetch_state state;
     struct fetch_context context;
-    bool by_rack; /* the consumer may read from a replica in its rack */
+    bool by_rack;    /* the consumer may read from a replica in its rack */
+    bool other_rack; /* the consumer names a rack that is not this broker's */
     log_index rights_seen; /* version of the metadata that allowed it */
 
     /* The partitions, in the order of the response, and by shard. */

@@ -340,10 +340,39 @@ static int answer_step(struct api_walk *walk)
     return call->n_parts < LIMIT_TURN_STEPS ? 1 : LIMIT_TURN_STEPS;
 }
 
+/* An idle session's partitions are counted when fetch.c refreshes them. */
+static void count_topics(const struct fetch_call *call)
+{
+    if (call->parts == NULL) {
+        return;
+    }
+    struct topic_clients *table = request_topic_clients(call->rq);
+    const enum client_role role = request_reader_role(call->rq);
+    struct client_use use = {.flags = CLIENT_SAME_FLAGS};
+    for (const struct fetch_part *part = call->parts; part != NULL;
+         part = part->next) {
+        const struct fetch_part *next = part->next;
+        if (part->preset != KAFKA_NONE) {
+            continue;
+        }
+        if (part->out.records.n > 0) {
+            use.bytes += part->out.records.n;
+            use.records += part->fetch.n_offsets;
+            use.flags = call->other_rack ? CLIENT_OTHER_RACK : 0;
+        }
+        if (next == NULL || next->preset != KAFKA_NONE ||
+            !uuid_equal(&part->id.topic, &next->id.topic)) {
+            topic_clients_add(table, &part->id.topic, role, use);
+            use = (struct client_use){.flags = CLIENT_SAME_FLAGS};
+        }
+    }
+}
+
 static void answer_made(struct api_walk *walk)
 {
     struct fetch_call *call = walk->rq->handler_data;
     request_count_traffic(call->rq, call->sent);
+    count_topics(call);
     request_respond(call->rq, &fetch_response_message, &call->out);
 }
 

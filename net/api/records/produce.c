@@ -153,6 +153,31 @@ static void part_answer(struct produce_part *part)
     out->log_start_offset = p->log_start.v;
 }
 
+/* The parts of a topic follow each other. A rejected batch counts as a use. */
+static void count_topics(const struct produce_call *call)
+{
+    struct topic_clients *table = request_topic_clients(call->rq);
+    const int acks = call->in.acks == 0   ? CLIENT_ACKS_0
+                     : call->in.acks == 1 ? CLIENT_ACKS_1
+                                          : 0;
+    struct client_use use = {.flags = CLIENT_SAME_FLAGS};
+    for (int i = 0; i < call->n_parts; i++) {
+        const struct produce_part *part = &call->parts[i];
+        const struct batch_header *header = &part->produce.verdict.header;
+        if (part->produce.error == KAFKA_NONE) {
+            use.bytes += part->produce.size;
+            use.records += header->record_count;
+            use.flags =
+                acks | (header->producer_id < 0 ? CLIENT_NOT_IDEMPOTENT : 0);
+        }
+        if (i + 1 == call->n_parts ||
+            !uuid_equal(&part->id.topic, &part[1].id.topic)) {
+            topic_clients_add(table, &part->id.topic, ROLE_WRITES, use);
+            use = (struct client_use){.flags = CLIENT_SAME_FLAGS};
+        }
+    }
+}
+
 static void call_finish(struct produce_call *call)
 {
     struct request *rq = call->rq;
@@ -165,6 +190,7 @@ static void call_finish(struct produce_call *call)
         mem_free(call->parts[i].check);
     }
     request_count_traffic(rq, call->written);
+    count_topics(call);
     usage_add_produce_latency(request_usage(rq),
                               env_now_ns(rq->env) - call->begun_ns);
     if (call->in.acks != 0) {

@@ -9,6 +9,8 @@
 #include "net/api/share/share_request.h"
 #include "net/front.h"
 #include "net/route/router.h"
+#include "net/usage/request_usage.h"
+#include "net/wire/connection.h"
 
 /* The polling interval for events that wake no fetch: reaching min_bytes, freed
  * memory or disk space, and a new leader behind a gateway. */
@@ -16,6 +18,8 @@
 /* Once a fetch has records, it tries at most this many more partitions. */
 #define EXTRA_PARTITIONS 16
 #define VISITS_PER_TURN 500
+/* How often an idle session counts as a use of its topics. */
+#define COUNT_IDLE_MS 10000
 /* The most bytes that a remote acquisition returns, unless a single batch is
  * larger. */
 #define REMOTE_BYTES (1 << 20)
@@ -50,6 +54,27 @@ void share_acquire_prepare(struct share_request *r)
     }
 }
 
+static void count_session_topics(const struct share_request *r)
+{
+    const struct share_watch_set *set = r->acquire.set;
+    struct request_client *client = connection_client(r->rq);
+    uint64_t now = env_now_ms(r->rq->env);
+    if (client->share_version == set->version &&
+        now - client->share_counted_ms < COUNT_IDLE_MS) {
+        return;
+    }
+    client->share_version = set->version;
+    client->share_counted_ms = now;
+    for (uint32_t i = 0; i < set->n; i++) {
+        const struct partition_id *id = &set->slots[i].id;
+        if ((i == 0 || !uuid_equal(&id->topic, &set->slots[i - 1].id.topic)) &&
+            share_part_authorize(r, id) == KAFKA_NONE) {
+            topic_clients_add(request_topic_clients(r->rq), &id->topic,
+                              ROLE_READS, (struct client_use){0});
+        }
+    }
+}
+
 void share_acquire_begin(struct share_request *r)
 {
     struct share_acquire *a = &r->acquire;
@@ -63,6 +88,7 @@ void share_acquire_begin(struct share_request *r)
     }
     a->set->wake = woken;
     a->set->arg = r;
+    count_session_topics(r);
     /* Respond to an error at once, except at the session limit, where the
      * client would retry in a tight loop. */
     a->failed =

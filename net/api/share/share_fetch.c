@@ -80,6 +80,10 @@ static void add_partition(const struct share_request *r,
     entry->acknowledge_error_message = share_ack_message(part->ack_error);
     if (part->records != NULL) {
         add_records(r->rq, &part->records->grant, entry);
+        topic_clients_add(
+            request_topic_clients(r->rq), &part->id.topic, ROLE_READS,
+            (struct client_use){.bytes = part->records->grant.bytes,
+                                .records = part->records->grant.n_records});
     }
 }
 

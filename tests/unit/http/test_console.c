@@ -107,6 +107,31 @@ START_TEST(test_previews__end_when_their_broker_stops)
 }
 END_TEST
 
+#define USAGE "{\"include_clients\":true}"
+
+START_TEST(test_topic_usage__reports_a_silent_broker_and_ends_at_a_stop)
+{
+    begin(_i, 2, "");
+    sim_run_for(sim, 5 * SIM_S);
+    check_response(admin("describe_topic_usage", USAGE), 200,
+                   "\"silent_brokers\":[]");
+    sim_node_pause(brokers[2].node, sim_now_ns(sim) + 20 * SIM_S);
+    struct client *c = admin("describe_topic_usage", USAGE);
+    check_response(c, 200, "\"silent_brokers\":[3]");
+    check_response(c, 200, "\"idle_ms\":0");
+    for (int i = 0; i < 20; i++) {
+        admin("describe_topic_usage", USAGE);
+    }
+    sim_run_for(sim, (uint64_t)below(_i % 2 == 0 ? 500 : 5) * SIM_MS);
+    unit_broker_stop(&brokers[0]);
+    ck_assert(sim_run_while_not(sim, unit_broker_is_stopped, &brokers[0],
+                                60 * SIM_S));
+    unit_broker_free(&brokers[0]);
+    sim_node_crash(brokers[0].node, SIM_KILL);
+    end();
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("console");
@@ -122,6 +147,9 @@ int main(void)
         1, 3);
     tcase_add_loop_test(routes, test_previews__end_when_their_broker_stops, 1,
                         7);
+    tcase_add_loop_test(
+        routes, test_topic_usage__reports_a_silent_broker_and_ends_at_a_stop, 1,
+        4);
     suite_add_tcase(s, routes);
     SRunner *runner = srunner_create(s);
     srunner_run_all(runner, CK_ENV);

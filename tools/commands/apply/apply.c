@@ -188,6 +188,7 @@ static json_t *row_of(const struct diff_step *step, const char *label)
     json_t *risks = json_array();
     risks_append(risks, noun, label, &step->risks);
     risks_attach(row, risks);
+    risks_attach_clients(row, step->preview);
     return row;
 }
 

@@ -37,6 +37,8 @@ struct diff_step {
     int n_edits;
     struct risks risks; /* why the step needs confirmation */
     const char *error;  /* why the step is not allowed, or NULL */
+    /* Has the clients that the step would break. May be NULL. */
+    const struct preview_changes_response_result *preview;
 };
 
 struct diff_prune {

@@ -62,6 +62,7 @@ static void add_change(struct risk_preview *p, enum preview_operation operation,
 static void add_risks(struct diff *d, struct diff_step *step,
                       const struct preview_changes_response_result *result)
 {
+    step->preview = result;
     for (int i = 0; i < result->n_risks; i++) {
         const struct preview_changes_response_risk *r = &result->risks[i];
         risk_add(&step->risks, risk_kind_find(r->kind),
@@ -86,5 +87,6 @@ void diff_preview(const struct cli *cli, struct diff *d)
             add_risks(d, diff_at(d, previewed[k].action, i), result++);
         }
     }
+    arena_move(&d->arena, &preview.arena);
     risks_free(&preview);
 }

@@ -21,14 +21,22 @@
 #include "tools/client/request.h"
 #include "tools/cli/output.h"
 #include "tools/query/configs.h"
+#include "tools/query/permissions.h"
 #include "tools/query/risks.h"
 
 #define VERSION 3
 
+#define FROM_OPTION                                                            \
+    {                                                                          \
+        "from", 0, "ADDRESS",                                                  \
+            "client address, or a network such as 10.0.0.0/8 (default *: any)" \
+    }
 const struct cli_option acl_options[] = {
+    CLI_CLIENT_OPTIONS, FROM_OPTION, CLI_OUTPUT_OPTION, CLI_WAIT_OPTION, {0}};
+const struct cli_option acl_remove_options[] = {
     CLI_CLIENT_OPTIONS,
-    {"from", 0, "ADDRESS",
-     "client address, or a network such as 10.0.0.0/8 (default *: any)"},
+    FROM_OPTION,
+    {"dry-run", 0, NULL, "show what would be removed, and change nothing"},
     CLI_OUTPUT_OPTION,
     CLI_WAIT_OPTION,
     {0}};
@@ -280,8 +288,48 @@ static void note_removed(struct removal *x,
                        risks_of_change(&x->preview, acl.permission == ACL_DENY);
             risks_warn(x->cli, risks);
             risks_attach(row, risks);
+            if (acl.permission == ACL_ALLOW) {
+                risks_attach_clients(row, x->preview.results);
+            }
             json_array_append_new(x->rows, row);
             x->removed_deny |= acl.permission == ACL_DENY;
+        }
+    }
+}
+
+/* Notes the ACLs that the filter would remove. */
+static void dry_remove(struct removal *x,
+                       const struct delete_acls_request_filter *f,
+                       struct arena *arena)
+{
+    struct describe_acls_request request = {
+        .resource_type_filter = f->resource_type_filter,
+        .resource_name_filter = f->resource_name_filter,
+        .pattern_type_filter = f->pattern_type_filter,
+        .principal_filter = f->principal_filter,
+        .host_filter = f->host_filter,
+        .operation = f->operation,
+        .permission_type = f->permission_type};
+    struct describe_acls_response r;
+    if (!call(x->cli, API_DESCRIBE_ACLS, &request, arena, &r, &x->status)) {
+        return;
+    }
+    x->status = r.error_code != 0
+                    ? print_rejection(x->cli, r.error_code, r.error_message)
+                    : permissions_to_alter(x->cli, EXIT_FAILED);
+    for (int i = 0; x->status == EXIT_DONE && i < r.n_resources; i++) {
+        const struct describe_acls_response_resource *of = &r.resources[i];
+        for (int k = 0; k < of->n_acls; k++) {
+            struct delete_acls_response_matching_acl match = {
+                .resource_type = of->resource_type,
+                .resource_name = of->resource_name,
+                .pattern_type = of->pattern_type,
+                .principal = of->acls[k].principal,
+                .host = of->acls[k].host,
+                .operation = of->acls[k].operation,
+                .permission_type = of->acls[k].permission_type};
+            note_removed(x, &(struct delete_acls_response_filter_result){
+                                .matching_acls = &match, .n_matching_acls = 1});
         }
     }
 }
@@ -324,8 +372,10 @@ static void remove_acl(struct removal *x, const char *principal,
         return;
     }
     preview_removal(x, &filter);
-    if (call(x->cli, API_DELETE_ACLS, &request, &arena, &response,
-             &x->status)) {
+    if (cli_has(x->cli, "dry-run")) {
+        dry_remove(x, &filter, &arena);
+    } else if (call(x->cli, API_DELETE_ACLS, &request, &arena, &response,
+                    &x->status)) {
         if (response.n_filter_results != 1) {
             x->status =
                 cli_fail(x->cli, EXIT_FAILED,
@@ -358,6 +408,9 @@ int acl_remove_run(struct cli *cli)
     }
     if (json_array_size(x.rows) > 0) {
         print_rows(cli, x.rows);
+        if (cli_has(cli, "dry-run")) {
+            cli_fail(cli, EXIT_DONE, "Nothing was removed (--dry-run).");
+        }
     } else if (x.status == EXIT_DONE) {
         x.status = cli_fail(
             cli, EXIT_NOT_FOUND,

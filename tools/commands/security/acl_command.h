@@ -5,6 +5,7 @@
 #include "tools/cli/cli.h"
 
 extern const struct cli_option acl_options[];
+extern const struct cli_option acl_remove_options[];
 extern const struct cli_option acl_list_options[];
 extern const char acl_more[];
 extern const char acl_test_more[];

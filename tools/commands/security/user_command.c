@@ -15,6 +15,7 @@
 #include "tools/cli/input.h"
 #include "tools/cli/output.h"
 #include "tools/query/permissions.h"
+#include "tools/query/risks.h"
 
 #define MECHANISMS 2 /* numbered consecutively from SCRAM_SHA_256 */
 #define PASSWORD_MAX USER_PASSWORD_MAX
@@ -308,7 +309,13 @@ int user_delete_run(struct cli *cli)
     if (n < 0) {
         return status;
     }
+    struct risk_preview preview = {0};
+    if (risks_are_needed(cli, &status)) {
+        risks_add(&preview, PREVIEW_DELETE_USER, name);
+        risks_show(cli, &preview);
+    }
     if (!cli_confirmed(cli, "Delete user %s?", name)) {
+        risks_free(&preview);
         return EXIT_REFUSED;
     }
     for (int i = 0; i < n; i++) {
@@ -323,8 +330,10 @@ int user_delete_run(struct cli *cli)
     if (status == EXIT_DONE) {
         json_t *rows = json_array();
         output_deleted(rows, "user", name, !dry);
+        risks_attach_clients(json_array_get(rows, 0), preview.results);
         output_deletions(cli, rows, "user");
         json_decref(rows);
     }
+    risks_free(&preview);
     return status;
 }

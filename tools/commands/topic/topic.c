@@ -24,6 +24,7 @@
 #include "tools/cli/row.h"
 #include "tools/query/links.h"
 #include "tools/query/nodes.h"
+#include "tools/commands/topic/topic_clients.h"
 #include "tools/commands/topic/topic_deleted.h"
 
 /* ---- create -------------------------------------------------------------- */
@@ -160,6 +161,8 @@ const struct cli_option topic_list_options[] = {
     CLI_CLIENT_OPTIONS,
     {"all", 'a', NULL, "include internal topics"},
     {"deleted", 0, NULL, "list the deleted topics that can be undeleted"},
+    {"unused", 0, "DURATION",
+     "list the topics that nobody wrote or read for this long, such as 7d"},
     CLI_OUTPUT_OPTION,
     CLI_WAIT_OPTION,
     {0}};
@@ -200,6 +203,9 @@ int topic_list_run(struct cli *cli)
         {0}};
     int status = EXIT_FAILED;
     enum cli_output form = cli_output(cli);
+    if (cli_has(cli, "unused")) {
+        return topic_list_unused(cli);
+    }
     if (cli_has(cli, "deleted")) {
         return topic_list_deleted(cli);
     }

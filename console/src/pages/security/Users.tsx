@@ -4,12 +4,14 @@ import { onCluster } from "../../api/permissions";
 import { fromText, toBase64 } from "../../decode/bytes";
 import { useQuery } from "../../lib/query";
 import { link } from "../../lib/router";
+import { usePreview } from "../../model/risks";
 import { ChangeButton } from "../../ui/ChangeButton";
 import { Input } from "../../ui/controls";
 import { FormDialog } from "../../ui/Dialog";
 import { Card, Facts, Page } from "../../ui/layout";
 import { Empty, Loaded, Notice } from "../../ui/status";
 import { actions, type Column, FilteredTable } from "../../ui/Table";
+import { Risks } from "../Risks";
 
 type User = ResponseOf<"describe_user_scram_credentials">["results"][number];
 
@@ -115,6 +117,7 @@ function DeleteUser({ user }: { user: User }) {
     <FormDialog title={`Delete the user ${user.user}?`} action="Delete user" destructive run={run}>
       <p>Clients can no longer log in with this user's password. Its ACLs and quotas stay.</p>
       <Facts facts={{ "Credentials to delete": mechanismsOf(user) }} />
+      <Risks query={usePreview({ operation: "delete-user", name: user.user })} />
     </FormDialog>
   );
 }

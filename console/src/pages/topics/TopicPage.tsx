@@ -19,6 +19,7 @@ import { Produce } from "../records/Produce";
 import { Records } from "../records/Records";
 import { Settings } from "../Settings";
 import { Subjects } from "../schemas/Subjects";
+import { Clients } from "./Clients";
 import { DeleteRecords, DeleteTopic } from "./dialogs";
 import { Partitions } from "./Partitions";
 import { TopicState } from "./Topics";
@@ -27,6 +28,7 @@ const TABS = [
   ["records", "Records"],
   ["partitions", "Partitions"],
   ["groups", "Groups"],
+  ["clients", "Clients"],
   ["schemas", "Schemas"],
   ["settings", "Settings"],
 ] as const;
@@ -152,6 +154,7 @@ export function TopicPage({ name, tab = "records" }: { name: string; tab?: strin
               {tab === "records" && <Records key={topic.id} topic={topic} />}
               {tab === "partitions" && <Partitions topic={topic} />}
               {tab === "groups" && <Readers topic={name} />}
+              {tab === "clients" && <Clients topic={name} />}
               {tab === "schemas" && <Subjects topic={name} />}
               {tab === "settings" && <Settings type={TOPIC} name={name} />}
             </>
