@@ -65,6 +65,9 @@ struct topic_clients {
     struct client *recent[N_RECENT]; /* by connection */
     struct client *selected;         /* one of `recent` */
     struct client *selected_folded;  /* of the same user; NULL until needed */
+    /* Clients name their topics in the same order each time, so the row that
+     * was added after the last one used is tried first. May be NULL. */
+    struct row *expected;
     int64_t now_ms, dropped_ms;
     struct user *largest; /* NULL: it must be searched for */
     unsigned evictions_left;
@@ -278,6 +281,7 @@ static struct row *insert_row(struct topic_clients *table,
 static void remove_row(struct topic_clients *table, struct row *row)
 {
     struct client *client = row->key.client;
+    table->expected = NULL;
     HASH_DEL(table->rows, row);
     DL_DELETE(*queue_of(client), row);
     mem_free(row);
@@ -390,10 +394,13 @@ void topic_clients_add(struct topic_clients *table, const struct uuid *topic,
                        enum client_role role, struct client_use use)
 {
     const struct row_key key = {*topic, table->selected, role};
-    struct row *row = find_row(table, &key);
-    if (row == NULL) {
-        row = admit(table, key);
+    struct row *row = table->expected;
+    if (row == NULL || memcmp(&row->key, &key, sizeof key) != 0) {
+        row = find_row(table, &key);
+        row = row != NULL ? row : admit(table, key);
     }
+    table->expected = row->hh.next;
+    __builtin_prefetch(table->expected);
     if (table->now_ms - row->queued_ms >= AGE_STEP_MS) {
         row->queued_ms = table->now_ms;
         DL_DELETE(*queue_of(row->key.client), row);
