@@ -16,7 +16,7 @@
 #include "schema/offset_commit.h"
 
 #define CLIENT_ID "flotilla-http"
-/* Brokers do not count the console's reads as a use of a topic. */
+/* As a library's name, it keeps reads from counting as a use of a topic. */
 #define CONSOLE_ID "flotilla-console"
 #define BACKOFF_FIRST_MS 10
 #define BACKOFF_MAX_MS 250
@@ -333,11 +333,11 @@ struct route_identity rest_identity_of(struct rest_call *call)
     ASSERT(call->user != NULL);
     bool is_console = http_text_is(
         http_request_field(&call->request, "x-requested-with"), CONSOLE_ID);
-    return (struct route_identity){
-        .principal = call->user,
-        .host = c->identity.host,
-        .listener = c->home->settings.security.name,
-        .client_id = is_console ? CONSOLE_ID : CLIENT_ID};
+    return (struct route_identity){.principal = call->user,
+                                   .host = c->identity.host,
+                                   .listener = c->home->settings.security.name,
+                                   .client_id = CLIENT_ID,
+                                   .library = is_console ? CONSOLE_ID : NULL};
 }
 
 void rest_kafka_with(struct rest_call *call, const struct rest_kafka_options *o)

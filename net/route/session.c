@@ -135,6 +135,10 @@ struct route_session *route_session_open(struct broker_shard *shard,
     if (identity->client_id != NULL) {
         s->client_id = mem_strdup(identity->client_id);
     }
+    if (identity->library != NULL) {
+        snprintf(s->client.library, sizeof s->client.library, "%s",
+                 identity->library);
+    }
     if (identity->listener != NULL) {
         snprintf(s->listener, sizeof s->listener, "%s", identity->listener);
     }

@@ -32,6 +32,7 @@ struct route_identity {
      * name selects each broker's first listener. */
     const char *listener;
     const char *client_id; /* may be NULL */
+    const char *library;   /* for the topics' clients; may be NULL */
     /* The broker acts for itself, and needs no ACLs. From LEVEL_LINKS on. */
     bool internal;
     /* The caller returns only part of the fetched records to its client, and

@@ -36,13 +36,14 @@ static inline struct topic_clients *request_topic_clients(
     return table;
 }
 
-/* Flotilla's own readers are known by their client ids. */
+/* Flotilla's own readers are known by their client ids. The console shares its
+ * id, and so its quota, with the REST API. */
 static inline enum client_role request_reader_role(const struct request *rq)
 {
-    return wire_str_is(rq->client_id, "flotilla-backup")    ? ROLE_BACKUP
-           : wire_str_is(rq->client_id, "flotilla-link")    ? ROLE_LINK
-           : wire_str_is(rq->client_id, "flotilla-console") ? ROLE_CONSOLE
-                                                            : ROLE_READS;
+    return wire_str_is(rq->client_id, "flotilla-backup")          ? ROLE_BACKUP
+           : wire_str_is(rq->client_id, "flotilla-link")          ? ROLE_LINK
+           : strcmp(rq->client->library, "flotilla-console") == 0 ? ROLE_CONSOLE
+                                                                  : ROLE_READS;
 }
 
 #endif

@@ -502,6 +502,11 @@ CASES = [
 
 COORDINATOR = {"topic_id": "id of __transaction_state", "partitions": [0]}
 
+DELETION_WITHOUT_JOBS = {
+    "operation": "delete-topic",
+    "name": "acc-a",
+    "partitions": [{"topic": "acc-a", "partition_index": -1, "offset": 0}],
+}
 # APIs that Kafka 4.3.1 has not: access_differences.json has their answers.
 OWN_CASES = [
     ("backup_catalog", 0, "group settings", {"section": 2, "after": "~"}),
@@ -520,7 +525,7 @@ OWN_CASES = [
     ("replace_disk", 0, "1", {"broker_id": 1, "validate_only": True}),
     (
         *("preview_changes", 0, "acc-a"),
-        {"check_obstacles": True, "changes": [{"operation": "delete-topic", "name": "acc-a"}]},
+        {"check_obstacles": True, "changes": [DELETION_WITHOUT_JOBS]},
     ),
     ("balance_cluster", 0, "start", {"validate_only": True}),
     ("adopt_tier", 0, "no generation", {"generation": "x"}),

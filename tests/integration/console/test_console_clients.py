@@ -82,7 +82,7 @@ def test_each_client_is_listed_under_its_topic(cluster: ConsoleCluster) -> None:
     assert rows(cluster, "tc.c") == [
         ("writes", "admin", "flotilla-http"),
         ("reads", "ANONYMOUS", "worker"),
-        ("console", "admin", "flotilla-console"),
+        ("console", "admin", "flotilla-http"),
     ]
     assert [row["records"] for row in cluster.ask("topic clients tc.c")["clients"]] == [1, 1, 1]
     for line in "group delete tc", "topic delete dlq.tc --now":
