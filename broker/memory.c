@@ -147,7 +147,8 @@ uint64_t memory_bound(const struct broker_config *c, unsigned n_shards,
     return memory_buffers(c, n_shards, n_peers) + http + memory_registry(c) +
            memory_compaction(
                broker_config_int(c, "log.cleaner.dedupe.buffer.size")) +
-           n_shards * bytes_of(c, "request.memory.bytes") +
+           n_shards *
+               (bytes_of(c, "request.memory.bytes") + MEMORY_TOPIC_CLIENTS) +
            bytes_of(c, "response.memory.bytes") +
            n_connections * memory_connection(c) +
            n_partitions * MEMORY_PARTITION;

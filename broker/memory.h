@@ -40,6 +40,8 @@
  * tenth. */
 #define MEMORY_TLS ((uint64_t)176 << 10)
 #define MEMORY_PARTITION ((uint64_t)16 << 10)
+/* A shard's table of the clients of its topics. */
+#define MEMORY_TOPIC_CLIENTS ((size_t)2 << 20)
 
 /* With http.listener: the most that memory_http_max returns; a shard's
  * decompressed batch and idle producers; the broker's consumer instances. */

@@ -11,9 +11,10 @@
 #define NET_USAGE_TOPIC_CLIENTS_H
 
 #include "base/types.h"
+#include "broker/memory.h"
 #include "net/usage/usage.h"
 
-#define LIMIT_TOPIC_CLIENTS_BYTES ((size_t)2 << 20)
+#define LIMIT_TOPIC_CLIENTS_BYTES MEMORY_TOPIC_CLIENTS
 /* The client id and the host of a folded row. */
 #define CLIENT_FOLDED "*"
 #define USAGE_NEVER INT64_MIN
