@@ -172,7 +172,8 @@ void last_use_coverage(struct broker_shard *first,
                        struct usage_coverage *clients)
 {
     struct last_use *l = first->clients->last_use;
-    if (!has_whole_image(first)) {
+    /* Only its peers can tell that the data directory was restored. */
+    if (!has_whole_image(first) || !peer_history_is_checked(first->broker)) {
         *topics = *clients = (struct usage_coverage){0, "was catching up"};
         return;
     }

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from client_retries import commit_offsets
 from command_line import tool
 from confluent_kafka import Consumer, Producer, TopicPartition
 from gateway_cluster import GatewayCluster
@@ -111,6 +112,19 @@ def test_unused_survives_a_restart_but_not_a_crash(build: str, port: int) -> Non
         assert_gap_since(cluster, crashed)
 
 
+def test_previews_name_committers_and_keep_their_ids_on_one_line(start_cluster: Start) -> None:
+    cluster = start_cluster(1, "offsets.topic.replication.factor=1")
+    cluster.call("topic create t")
+    cluster.call("user create ANONYMOUS", stdin=b"unused")
+    assert "Clients may be missing" in tool(cluster, "topic delete t --dry-run").stderr
+    settings = {"bootstrap.servers": cluster.bootstrap, "group.id": "g", "client.id": "one\ntwo"}
+    with closing(Consumer(settings)) as consumer:
+        commit_offsets(consumer, TopicPartition("t", 0, 0))
+    assert names(cluster, "t") == [("reads", "one\ntwo")]
+    for line, text in ("topic delete t", ""), ("apply -f - --prune users --all", "users: []"):
+        assert "client: one\\x0atwo of" in tool(cluster, f"{line} --dry-run", text).stderr
+
+
 @pytest.mark.slow
 def test_gaps(build: str, port: int, tmp_path: Path) -> None:
     with Members(build, 3, port, ("topic.delete.grace.ms=3600000",), dev=False) as cluster:
@@ -142,6 +156,20 @@ def test_gaps(build: str, port: int, tmp_path: Path) -> None:
             file.write_bytes(file.read_bytes()[:-5] + b"wrong" if corrupt else old)
             start(cluster, 3)
             assert_gap_since(cluster, since)
+
+        # A copy of the whole directory, which was taken while the broker was stopped.
+        await_idle(cluster, "t", 3000)
+        cluster.end(3, signal.SIGTERM)
+        shutil.copytree(file.parent, tmp_path / "copy", ignore=shutil.ignore_patterns("*.socket"))
+        start(cluster, 3)
+        write(cluster.bootstrap, "t")
+        await_idle(cluster, "t", 3000)
+        since = time.monotonic()
+        cluster.end(3, signal.SIGTERM)
+        shutil.rmtree(file.parent)
+        shutil.copytree(tmp_path / "copy", file.parent)
+        start(cluster, 3)
+        assert_gap_since(cluster, since)
 
         await_idle(cluster, "t", 3000)
         cluster.call("topic delete t --yes")

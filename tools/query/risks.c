@@ -30,6 +30,24 @@ void risks_append(json_t *rows, const char *resource, const char *name,
     }
 }
 
+/* Clients choose their ids and the names of their groups. Such a name must not
+ * add a line of its own, or bytes that are not text. */
+static const char *one_line(struct arena *arena, const char *text)
+{
+    json_t *checked = json_string(text); /* NULL unless it is UTF-8 */
+    char *out = arena_zalloc(arena, 4 * strlen(text) + 1), *at = out;
+    for (; *text != '\0'; text++) {
+        unsigned char c = (unsigned char)*text;
+        if (c < ' ' || (c >= 0x80 && checked == NULL)) {
+            at += snprintf(at, 5, "\\x%02x", c);
+        } else {
+            *at++ = *text;
+        }
+    }
+    json_decref(checked);
+    return out;
+}
+
 /* `rows` have the same message. One about jobs names its group and topic. */
 static void warn(const struct cli *cli, const json_t *rows)
 {
@@ -52,8 +70,8 @@ static void warn(const struct cli *cli, const json_t *rows)
                                      n - NAMES_SHOWN)
                       : arena_printf(&arena, "%s: ", subject);
     }
-    cli_fail(cli, EXIT_DONE, "Warning: %s%s", subject,
-             row_text(first, "message"));
+    cli_fail(cli, EXIT_DONE, "Warning: %s%s", one_line(&arena, subject),
+             one_line(&arena, row_text(first, "message")));
     arena_free(&arena);
 }
 
@@ -159,7 +177,7 @@ void risks_attach_clients(json_t *row,
     }
 }
 
-/* Prints nothing without clients, and so never claims that there are none. */
+/* Without clients, it mentions a gap only to a user who is about to decide. */
 static void show_clients(const struct cli *cli,
                          const struct preview_changes_response *r,
                          struct arena *arena)
@@ -175,9 +193,10 @@ static void show_clients(const struct cli *cli,
             cli_fail(cli, EXIT_DONE,
                      "Affected client: %s of user %s at %s (topic %s, %s, last "
                      "seen %s).",
-                     client_text(arena, c->client_id),
-                     client_text(arena, c->user), client_text(arena, c->host),
-                     client_text(arena, c->topic), client_text(arena, c->role),
+                     one_line(arena, client_text(arena, c->client_id)),
+                     one_line(arena, client_text(arena, c->user)),
+                     client_text(arena, c->host), client_text(arena, c->topic),
+                     client_text(arena, c->role),
                      quantity_ago(c->idle_ms, age));
         }
     }
@@ -186,7 +205,9 @@ static void show_clients(const struct cli *cli,
                  "%d more clients are affected. See `flotilla topic clients`.",
                  total - shown);
     }
-    if (total > 0 && r->clients_gap.n > 0) {
+    bool is_read = total > 0 || cli_has(cli, "dry-run") ||
+                   (!cli_has(cli, "yes") && isatty(STDIN_FILENO));
+    if (is_read && r->clients_gap.n > 0) {
         cli_fail(cli, EXIT_DONE, "%s", client_text(arena, r->clients_gap));
     }
 }

@@ -1,4 +1,5 @@
 #include "net/route/group_api.h"
+#include "net/usage/request_usage.h"
 #include "schema/offset_commit.h"
 
 struct commit_call {
@@ -8,6 +9,17 @@ struct commit_call {
     struct group_pieces pieces;
     struct coordinator_commit commit; /* of one piece */
 };
+
+/* A consumer that has paused its partitions still commits. */
+static void count_use(const struct request *rq,
+                      const struct coordinator_commit_offset *o)
+{
+    if (!rq->client->internal) {
+        topic_clients_add(request_topic_clients(rq), &o->topic_id,
+                          request_reader_role(rq),
+                          (struct client_use){.flags = CLIENT_SAME_FLAGS});
+    }
+}
 
 static void respond(struct group_step *step)
 {
@@ -30,6 +42,10 @@ static void respond(struct group_step *step)
         to->partitions =
             api_alloc(rq, (size_t)ti->n_partitions, sizeof *to->partitions);
         to->n_partitions = ti->n_partitions;
+        if (ti->n_partitions > 0 && commit->error == KAFKA_NONE &&
+            call->offsets[k].error == KAFKA_NONE) {
+            count_use(rq, &call->offsets[k]);
+        }
         for (int p = 0; p < ti->n_partitions; p++, k++) {
             to->partitions[p].partition_index =
                 ti->partitions[p].partition_index;

@@ -15,6 +15,7 @@ static const struct {
     {DIFF_DELETE_TOPIC, PREVIEW_DELETE_TOPIC},
     {DIFF_CREATE_ACL, PREVIEW_ADD_ACL},
     {DIFF_DELETE_ACL, PREVIEW_REMOVE_ACL},
+    {DIFF_SET_USER, PREVIEW_DELETE_USER},
 };
 #define N_PREVIEWED (sizeof previewed / sizeof *previewed)
 
@@ -34,6 +35,12 @@ static void add_acl(struct risk_preview *p, enum preview_operation operation,
         arena_copy(&p->arena, &copy, sizeof copy);
 }
 
+/* Of the steps for users, only a deletion has a preview. */
+static bool has_preview(const struct diff_step *step)
+{
+    return step->item->kind != SPEC_USER || step->wanted == NULL;
+}
+
 static void add_change(struct risk_preview *p, enum preview_operation operation,
                        const struct diff_step *step)
 {
@@ -48,7 +55,7 @@ static void add_change(struct risk_preview *p, enum preview_operation operation,
         c->count = item->replicas;
     } else if (operation == PREVIEW_ADD_PARTITIONS) {
         c->count = item->partitions;
-    } else {
+    } else if (operation != PREVIEW_DELETE_USER) {
         c->n_configs = step->n_edits;
         c->configs =
             arena_array(&p->arena, (size_t)c->n_configs, sizeof *c->configs);
@@ -76,15 +83,20 @@ void diff_preview(const struct cli *cli, struct diff *d)
     struct risk_preview preview = {0};
     for (size_t k = 0; k < N_PREVIEWED; k++) {
         for (size_t i = 0; i < diff_count(d, previewed[k].action); i++) {
-            add_change(&preview, previewed[k].operation,
-                       diff_at(d, previewed[k].action, i));
+            const struct diff_step *step = diff_at(d, previewed[k].action, i);
+            if (has_preview(step)) {
+                add_change(&preview, previewed[k].operation, step);
+            }
         }
     }
     risks_preview(cli, &preview);
     const struct preview_changes_response_result *result = preview.results;
     for (size_t k = 0; k < N_PREVIEWED; k++) {
         for (size_t i = 0; i < diff_count(d, previewed[k].action); i++) {
-            add_risks(d, diff_at(d, previewed[k].action, i), result++);
+            struct diff_step *step = diff_at(d, previewed[k].action, i);
+            if (has_preview(step)) {
+                add_risks(d, step, result++);
+            }
         }
     }
     arena_move(&d->arena, &preview.arena);

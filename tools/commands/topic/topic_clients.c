@@ -164,7 +164,7 @@ static void print_clients(const struct cli *cli,
         }
         quantity_show_as_size(rows, "bytes_per_second");
         quantity_show_as_size(rows, "bytes");
-        output_rows_or(cli, rows, columns, "No client was seen.");
+        output_rows_or(cli, rows, columns, "No client was seen.\n");
         if (c->complete_ms > 0) {
             cli_print(stdout, "Complete since %s, when %s.",
                       json_string_value(since), client_text(arena, c->reason));
@@ -248,7 +248,7 @@ static void print_unused(const struct cli *cli,
                           time_ago(t->idle_ms)));
         }
     }
-    output_rows_or(cli, rows, columns, "No topic is known to be unused.");
+    output_rows_or(cli, rows, columns, "No topic is known to be unused.\n");
     json_decref(rows);
 }
 
