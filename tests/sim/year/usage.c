@@ -1,6 +1,8 @@
 /* Measures what the brokers hold. */
 #include "base/mem.h"
 #include "metadata/image/snapshot.h"
+#include "net/front.h"
+#include "net/usage/topic_clients.h"
 #include "tests/sim/year/impl.h"
 
 /* The audit log is a ring that this churn does not fill in a year, so its share
@@ -59,6 +61,17 @@ static void count_file(void *arg, const char *path, uint64_t file_size)
     }
 }
 
+/* A topic's past clients stay listed until their table is full. */
+static int64_t topic_clients_memory(struct broker *broker)
+{
+    size_t bytes = 0;
+    for (unsigned i = 0; i < broker_n_shards(broker); i++) {
+        bytes += topic_clients_bytes(
+            broker_shard(broker, i)->clients->topic_clients);
+    }
+    return (int64_t)bytes;
+}
+
 struct usage usage_measure(const struct year *y)
 {
     struct audit_share audit = audit_share_of(cluster_image(y));
@@ -69,8 +82,9 @@ struct usage usage_measure(const struct year *y)
         sim_disk_list(node, count_file, u.of);
         u.of[RESOURCE_METADATA_SNAPSHOT] -= audit.snapshot;
         /* Each shard has an image, and so has the metadata group. */
-        u.of[RESOURCE_MEMORY] =
-            (int64_t)sim_node_bytes(node) - (SHARDS + 1) * audit.memory;
+        u.of[RESOURCE_MEMORY] = (int64_t)sim_node_bytes(node) -
+                                (SHARDS + 1) * audit.memory -
+                                topic_clients_memory(y->sites[i].broker);
         u.of[RESOURCE_DESCRIPTORS] =
             (int64_t)(sim_disk_open_files(node) + sim_net_open_streams(node));
         for (int r = 0; r < RESOURCE_COUNT; r++) {
