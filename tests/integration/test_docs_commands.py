@@ -261,7 +261,7 @@ def operations_pages():
     for page in user_pages():
         if page.name not in ("README.md", GETTING_STARTED.name, TIERED_STORAGE.name):
             if any(map(is_runnable, blocks(page))):
-                yield marked(page.name)
+                yield marked(str(page.relative_to(REPOSITORY / "docs")))
 
 
 @pytest.mark.parametrize("name", list(operations_pages()))
