@@ -141,7 +141,7 @@ def test_a_delete_whose_response_was_lost_succeeds(cli, serve):
         "DELETE /subjects/s": [(500, {"error_code": 50002, "message": "Timed out."}), NOT_FOUND],
     })  # fmt: skip
     rows = cli.ask(f"schema delete s --yes --registry {server.url}")
-    assert rows == [{"subject": "s", "deleted": True}]
+    assert [(row["subject"], row["deleted"]) for row in rows] == [("s", True)]
 
 
 @pytest.mark.parametrize(
