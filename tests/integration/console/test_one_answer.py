@@ -13,6 +13,10 @@ from harness import capture, comes_to
 from playwright.sync_api import expect
 
 
+def label_of(state):
+    return {"gone": "No consumer", "waits": "Open transaction"}.get(state, state.title())
+
+
 @contextmanager
 def killed(cluster, *nodes):
     for node in nodes:
@@ -153,7 +157,7 @@ def test_lag(console, cluster, name, steps, lag, states):
 
         console.open(f"groups?q={name}")
         expect(console.cell(name, "Lag")).to_have_text(total)
-        expect(console.cell(name, "Progress")).to_have_text(states[0].title())
+        expect(console.cell(name, "Progress")).to_have_text(label_of(states[0]))
         console.open(f"groups/{name}")
         assert why in without_numbers(console.cell(f"{name}/0", "Reason").inner_text())
 
@@ -169,7 +173,7 @@ def test_share_group_states(console, cluster):
         )
         becomes(lambda: samples(cluster, [1, 2, 3], f"group_partitions{{{labels}}} 1"), [state])
         console.open(f"groups?q={name}")
-        expect(console.cell(name, "Progress")).to_have_text(state.title())
+        expect(console.cell(name, "Progress")).to_have_text(label_of(state))
 
     Situation(cluster, name).topic(3)
     with cluster.share_consumer(name, name) as consumer:
