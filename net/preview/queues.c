@@ -4,9 +4,9 @@
  * the affected topics. */
 #include <stdlib.h>
 #include <sys/param.h>
-#include <uthash.h>
 
 #include "base/assert.h"
+#include "base/hash.h"
 #include "net/preview/preview_impl.h"
 #include "schema/describe_share_group_offsets.h"
 #include "schema/describe_share_state.h"
