@@ -51,6 +51,9 @@ enum level {
     /* The audit log has warnings. Older releases would evict other events to
      * keep them. */
     LEVEL_AUDIT_WARNINGS = LEVEL_TXN_ADDITIONS,
+    /* ACLs can make users and token groups members of roles
+     * (metadata/security/roles.h), and forwarded requests carry the groups. */
+    LEVEL_ACL_ROLES = LEVEL_TXN_ADDITIONS,
     LEVEL_END
 };
 #define LEVEL_OLDEST LEVEL_NONE

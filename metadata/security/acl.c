@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "metadata/security/acl_names.h"
+#include "metadata/security/roles.h"
 #include "config/networks.h"
 #include "metadata/limits.h"
 
@@ -80,6 +81,14 @@ static int name_order(const char *a, struct wire_str b)
     return r != 0 ? r : (n_a > n_b) - (n_a < n_b);
 }
 
+int acl_principal_order(const char *principal, const char *type,
+                        struct wire_str name)
+{
+    size_t n = strlen(type);
+    int r = strncmp(principal, type, n);
+    return r != 0 ? r : name_order(principal + n, name);
+}
+
 static int section_order(const struct acl *acl, const struct section *s)
 {
     return acl->resource != s->resource ? acl->resource - s->resource
@@ -124,7 +133,8 @@ void acls_clear(struct acls *acls)
         texts_free(&acls->list[i]);
     }
     mem_free(acls->list);
-    *acls = (struct acls){0};
+    memberships_clear(&acls->memberships);
+    *acls = (struct acls){.memberships = acls->memberships};
 }
 
 bool acls_have(const struct acls *acls, const struct acl *acl)
@@ -165,6 +175,9 @@ bool acls_add(struct acls *acls, const struct acl *acl)
     to->host = mem_strdup(acl->host);
     to->any_host = strcmp(acl->host, "*") == 0;
     to->no_host = !to->any_host && !acl_network_read(acl->host, &to->network);
+    if (acl_is_membership(to)) {
+        memberships_add(&acls->memberships, to);
+    }
     return true;
 }
 
@@ -174,6 +187,9 @@ bool acls_remove(struct acls *acls, const struct acl *acl)
     int at = place(acls, acl, &found);
     if (found) {
         struct acl *gone = &acls->list[at];
+        if (acl_is_membership(gone)) {
+            memberships_remove(&acls->memberships, gone);
+        }
         texts_free(gone);
         acls->n--;
         memmove(gone, gone + 1, (size_t)(acls->n - at) * sizeof *gone);
@@ -191,6 +207,7 @@ void acls_check(const struct acls *acls)
         ASSERT(!acl->any_host || !acl->no_host);
         ASSERT(acl->any_host == (strcmp(acl->host, "*") == 0));
     }
+    memberships_check(acls);
 }
 
 /* ---- the decision -------------------------------------------------------- */
@@ -216,11 +233,12 @@ static struct asking check_begin(const struct acls *acls,
     return a;
 }
 
-static bool is_of_user(const struct acl *acl, struct wire_str user)
+static bool is_of_caller(const struct acl *acl, const struct acl_question *q)
 {
-    return strncmp(acl->principal, "User:", 5) == 0 &&
-           (strcmp(acl->principal + 5, "*") == 0 ||
-            wire_str_is(user, acl->principal + 5));
+    const char *user = principal_name(acl->principal, PRINCIPAL_USER);
+    const char *role = principal_name(acl->principal, PRINCIPAL_ROLE);
+    return user != NULL ? strcmp(user, "*") == 0 || wire_str_is(q->user, user)
+                        : role != NULL && name_list_has(q->roles, role);
 }
 
 static bool is_of_host(const struct asking *a, const struct acl *acl)
@@ -231,7 +249,7 @@ static bool is_of_host(const struct asking *a, const struct acl *acl)
 
 static bool is_of_client(const struct asking *a, const struct acl *acl)
 {
-    return is_of_host(a, acl) && is_of_user(acl, a->q->user);
+    return is_of_host(a, acl) && is_of_caller(acl, a->q);
 }
 
 /* Whether the ACL covers `operation`. Allowing some operations also allows
@@ -251,8 +269,8 @@ static bool is_of_operation(const struct acl *acl, enum acl_operation operation)
                : operation == ACL_DESCRIBE_CONFIGS && of == ACL_ALTER_CONFIGS;
 }
 
-/* Applies one ACL to the decision. The ACL must be for the user or for all
- * users. */
+/* Applies one ACL to the decision. The ACL must be for the user, one of its
+ * roles, or all users. */
 static void weigh(struct asking *a, const struct acl *acl)
 {
     ASSERT(acl->resource == a->q->resource);
@@ -281,24 +299,20 @@ static int section_end(const struct acls *acls, const struct section *s)
     return low;
 }
 
-/* Compares with the principal "User:" `user`, in the order of acl_order. */
-static int user_order(const struct acl *acl, const struct section *s,
-                      struct wire_str user)
-{
-    int r = section_order(acl, s);
-    r = r != 0 ? r : strncmp(acl->principal, "User:", 5);
-    return r != 0 ? r : name_order(acl->principal + 5, user);
-}
-
-/* Binary search: returns the index of the first ACL for which user_order() is
- * at least `order`, or `end` if there is none. */
-static int user_bound(const struct acls *acls, const struct section *s,
-                      struct wire_str user, int order, int end)
+/* Binary search before `end`: returns the index of the first ACL that is not
+ * before the section's ACLs for the principal `type` + `name`, or with `after`
+ * the first that is after them. */
+static int principal_bound(const struct acls *acls, const struct section *s,
+                           const char *type, struct wire_str name, bool after,
+                           int end)
 {
     int low = 0, high = end;
     while (low < high) {
         int mid = low + (high - low) / 2;
-        if (user_order(&acls->list[mid], s, user) < order) {
+        const struct acl *acl = &acls->list[mid];
+        int r = section_order(acl, s);
+        r = r != 0 ? r : acl_principal_order(acl->principal, type, name);
+        if (r < 0 || (r == 0 && after)) {
             low = mid + 1;
         } else {
             high = mid;
@@ -307,18 +321,19 @@ static int user_bound(const struct acls *acls, const struct section *s,
     return low;
 }
 
-static void weigh_user(struct asking *a, const struct section *s,
-                       struct wire_str user, int end)
+static inline void weigh_principal(struct asking *a, const struct section *s,
+                                   const char *type, struct wire_str name,
+                                   int end)
 {
-    int at = user_bound(a->acls, s, user, 1, end);
-    int begin = user_bound(a->acls, s, user, 0, at);
+    int at = principal_bound(a->acls, s, type, name, true, end);
+    int begin = principal_bound(a->acls, s, type, name, false, at);
     while (at > begin) {
         weigh(a, &a->acls->list[--at]);
     }
 }
 
-/* Applies the ACLs of the section that ends at `end`, last to first. A binary
- * search skips the ACLs of other users. */
+/* Applies the ACLs of the section that ends at `end`: those of the user, last
+ * to first, and then those of its roles. A binary search skips the others. */
 static void weigh_section(struct asking *a, const struct section *s, int end)
 {
     const struct wire_str all = WIRE_STR("*");
@@ -328,8 +343,11 @@ static void weigh_section(struct asking *a, const struct section *s, int end)
     }
     a->out.about = true;
     bool all_is_later = name_order("*", user) > 0;
-    weigh_user(a, s, all_is_later ? all : user, end);
-    weigh_user(a, s, all_is_later ? user : all, end);
+    weigh_principal(a, s, PRINCIPAL_USER, all_is_later ? all : user, end);
+    weigh_principal(a, s, PRINCIPAL_USER, all_is_later ? user : all, end);
+    for (const char *r = NULL; (r = name_list_next(a->q->roles, r)) != NULL;) {
+        weigh_principal(a, s, PRINCIPAL_ROLE, wire_str_of(r), end);
+    }
 }
 
 static void weigh_literal(struct asking *a, struct wire_str name)

@@ -6,6 +6,7 @@
 #include <netinet/in.h>
 
 #include "base/codec/wire.h"
+#include "base/name_list.h"
 
 /* These enums have Kafka's values, on the wire and in records. */
 enum acl_resource {
@@ -60,7 +61,7 @@ bool acl_network_read(const char *host, struct acl_network *out);
 struct acl {
     uint8_t resource, pattern, operation, permission;
     char *name;      /* a literal "*" matches every resource of the type */
-    char *principal; /* "User:alice"; "User:*": everybody */
+    char *principal; /* "User:alice", "Role:billing"; "User:*": everybody */
     char *host;      /* an address or a network; "*": any */
     /* Parsed from `host` when the ACL is added to a set. */
     bool any_host, no_host; /* no_host: matches no client address */
@@ -81,11 +82,28 @@ const char *acl_word(const struct acl_word *words, int number);
  * such as ANY. */
 bool acl_is_whole(const struct acl *acl);
 
+/* Compares `principal` with the concatenation of `type` and `name`, as strcmp
+ * would. */
+int acl_principal_order(const char *principal, const char *type,
+                        struct wire_str name);
+
+/* An index of the ACLs that are role memberships (roles.h), sorted by member
+ * and then role. The strings belong to those ACLs. */
+struct membership {
+    const char *member, *role; /* "Group:finance", "billing" */
+};
+struct memberships {
+    struct membership *list;
+    int n, capacity;
+    uint64_t version; /* rises with every change */
+};
+
 /* A set of unique ACLs, sorted by resource type, pattern type, name, then the
  * rest. */
 struct acls {
     struct acl *list;
     int n, capacity;
+    struct memberships memberships;
 };
 void acls_clear(struct acls *acls);
 /* Asserts the set's invariants. */
@@ -101,6 +119,7 @@ int acls_index(const struct acls *acls, const struct acl *acl);
 /* An authorization request. */
 struct acl_question {
     struct wire_str user; /* without "User:" */
+    struct name_list roles; /* all roles of the caller, from roles_resolve */
     const char *host;     /* the client's address */
     enum acl_operation operation;
     enum acl_resource resource;
