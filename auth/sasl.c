@@ -81,6 +81,7 @@ struct sasl_rules *sasl_rules_new(const struct broker_config *config,
                                    .issuer = copy(tokens.issuer),
                                    .user_claim = copy(tokens.user_claim),
                                    .scope_claim = copy(tokens.scope_claim),
+                                   .groups_claim = copy(tokens.groups_claim),
                                    .skew_ms = tokens.skew_ms};
     for (int i = 0; i < SASL_MECHANISMS; i++) {
         r->takes[i] = config_sasl_enables(&sasl, mechanisms[i].name);
@@ -104,6 +105,7 @@ void sasl_rules_free(struct sasl_rules *r)
     mem_free(r->tokens.issuer);
     mem_free(r->tokens.user_claim);
     mem_free(r->tokens.scope_claim);
+    mem_free(r->tokens.groups_claim);
     mem_free(r);
 }
 
@@ -262,6 +264,8 @@ static enum sasl_state token_step(struct sasl *s, const char *message,
     }
     memcpy(s->user, token.user, sizeof s->user);
     s->expires_ms = token.expires_ms;
+    ASSERT(s->groups.data == NULL);
+    s->groups = token.groups;
     s->refusal = oauthbearer_is_user(&shown, token.user)
                      ? NULL
                      : "the authorization id that the client sent does not "
@@ -367,6 +371,7 @@ void sasl_init(struct sasl *s, const struct sasl_rules *rules,
 
 void sasl_free(struct sasl *s)
 {
+    buffer_free(&s->groups);
     if (s->scram != NULL) {
         scram_free(s->scram);
         mem_free(s->scram);
@@ -492,6 +497,9 @@ static void start_session(struct sasl *s, const struct sasl_world *world)
     }
     s->lifetime_ms = most;
     s->ends_ms = world->now_ms + most;
+    if (s->set_groups != NULL) {
+        s->set_groups(s->arg, name_list_of(&s->groups));
+    }
     if (!s->again) {
         s->done(s->arg, s->user);
     }

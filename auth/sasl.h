@@ -62,6 +62,10 @@ struct sasl {
     bool again;           /* reauthenticating; the user must equal `before` */
     char before[SCRAM_USER_MAX + 1];
     void (*done)(void *arg, const char *user);
+    /* Optional. Gets the token's groups, which it must copy, before `done` and
+     * after each reauthentication. */
+    void (*set_groups)(void *arg, struct name_list groups);
+    struct buffer groups; /* held only until then */
     void *arg;
 };
 void sasl_init(struct sasl *s, const struct sasl_rules *rules,

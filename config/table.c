@@ -1255,6 +1255,11 @@ const struct config_key config_broker_table[] = {
     STATIC("sasl.oauthbearer.expected.issuer", STRING, NULL, INT64_MIN,
         INT64_MAX, NULL,
         "Required issuer (iss). If unset, any issuer is accepted."),
+    STATIC("sasl.oauthbearer.groups.claim.name", STRING, NULL, INT64_MIN,
+        INT64_MAX, NULL,
+        "The claim with a token's groups, which can be members of roles. May "
+        "be a path, such as realm_access.roles. If unset, tokens have no "
+        "groups. Set it alike on all brokers."),
     STATIC("sasl.oauthbearer.jwks.endpoint.refresh.ms", LONG, "3600000", 1000,
         INT64_MAX, NULL,
         "Interval between JWKS requests. A file is checked every second."),
@@ -1398,7 +1403,7 @@ const struct config_key config_broker_table[] = {
     STATIC("ssl.truststore.type", STRING, "JKS", INT64_MIN, INT64_MAX, NULL,
         "As ssl.keystore.type."),
     STATIC("super.users", STRING, NULL, INT64_MIN, INT64_MAX, NULL,
-        "Users that bypass ACLs, as in User:admin;User:other."),
+        "Users and roles that bypass ACLs, as in User:admin;Role:operators."),
     NO_OP("telemetry.max.bytes", INT, "1048576", true, INT64_MIN, INT32_MAX,
         NULL,
         "No effect: client telemetry (KIP-714) is not supported."),

@@ -11,6 +11,7 @@
 #ifndef COORDINATOR_COORDINATOR_H
 #define COORDINATOR_COORDINATOR_H
 
+#include "base/name_list.h"
 #include "base/arena.h"
 #include "base/buffer.h"
 #include "base/codec/wire.h"
@@ -77,16 +78,17 @@ struct coordinator_member {
     struct wire_bytes assignment;
     struct wire_str client_id, client_host;
 };
-/* May this user at this host see the topic? */
+/* Whether this user, with these roles and at this host, may see the topic. */
 typedef bool coordinator_sees_fn(const void *arg, const struct image *image,
-                                 struct wire_str user, struct wire_str host,
-                                 struct wire_str topic);
+                                 struct wire_str user, struct name_list roles,
+                                 struct wire_str host, struct wire_str topic);
 struct coordinator_join {
     int32_t index;
     int16_t api_version;
     struct wire_str group_id, member_id, instance_id, protocol_type;
     struct wire_str client_id, client_host, reason;
     struct wire_str user; /* these as in coordinator_consumer_heartbeat */
+    struct name_list roles;
     coordinator_sees_fn *sees;
     const void *sees_arg;
     int32_t session_timeout_ms, rebalance_timeout_ms;
@@ -164,6 +166,7 @@ struct coordinator_consumer_heartbeat {
     struct share *owned;
     struct wire_str user; /* who it is, and which topics a user at a host may
                            * see; NULL: all. Called where the group is. */
+    struct name_list roles;
     coordinator_sees_fn *sees;
     const void *sees_arg;
     void (*cb)(struct coordinator_consumer_heartbeat *req);

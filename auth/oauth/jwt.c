@@ -3,6 +3,7 @@
 #include <jansson.h>
 #include <string.h>
 
+#include "auth/oauth/jwt_groups.h"
 #include "base/mem.h"
 
 /* The end of the year 9999. Later times are invalid, so that milliseconds
@@ -196,7 +197,10 @@ static const char *claims_check(const struct jwt_rules *rules,
             "the token's audience does not match "
             "sasl.oauthbearer.expected.audience";
     }
-    return why != NULL ? why : user_check(rules, claims, out);
+    why = why != NULL ? why : user_check(rules, claims, out);
+    return why != NULL || rules->groups_claim == NULL
+               ? why
+               : jwt_groups_read(claims, rules->groups_claim, &out->groups);
 }
 
 /* The claims are not parsed until the signature is verified. */
@@ -207,6 +211,7 @@ bool jwt_check(const struct jwt_rules *rules, const struct jws_keys *keys,
     struct parts p;
     json_t *header = NULL, *claims = NULL;
     *missed = false;
+    buffer_init(&out->groups);
     *why = "the token is not a signed JWT";
     if (parts_find(token, size, &p)) {
         header = part_read(p.header, p.n_header);
@@ -221,5 +226,8 @@ bool jwt_check(const struct jwt_rules *rules, const struct jws_keys *keys,
     }
     json_decref(header);
     json_decref(claims);
+    if (*why != NULL) {
+        buffer_free(&out->groups);
+    }
     return *why == NULL;
 }

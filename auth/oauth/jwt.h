@@ -7,6 +7,7 @@
 
 #include "auth/oauth/jws.h"
 #include "auth/scram.h"
+#include "base/name_list.h"
 
 /* The sasl.oauthbearer.* settings. Immutable. */
 struct jwt_rules {
@@ -15,11 +16,14 @@ struct jwt_rules {
     char *audiences;
     char *issuer; /* NULL: any */
     char *user_claim, *scope_claim;
-    int64_t skew_ms; /* allowed clock skew */
+    char *groups_claim; /* NULL: no groups are read */
+    int64_t skew_ms;    /* allowed clock skew */
 };
 struct jwt {
     char user[SCRAM_USER_MAX + 1];
     int64_t expires_ms; /* wall clock */
+    /* A name_list, which the caller frees. Empty after a failure. */
+    struct buffer groups;
 };
 /* `keys` is NULL if none are loaded yet. On failure, returns false with a
  * reason in *why that quotes nothing from the token. *missed is set if the

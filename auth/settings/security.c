@@ -208,7 +208,8 @@ void config_tokens_read(const struct broker_config *c, const char *listener,
                                 "sasl.oauthbearer.expected.issuer",
                                 "sasl.oauthbearer.sub.claim.name",
                                 "sasl.oauthbearer.scope.claim.name",
-                                "oauthbearer.sasl.jaas.config"};
+                                "oauthbearer.sasl.jaas.config",
+                                "sasl.oauthbearer.groups.claim.name"};
     const char *values[sizeof keys / sizeof *keys];
     for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
         values[i] = sasl_value(c, listener, keys[i]);
@@ -219,6 +220,7 @@ void config_tokens_read(const struct broker_config *c, const char *listener,
         .issuer = values[2],
         .user_claim = values[3],
         .scope_claim = values[4],
+        .groups_claim = values[6],
         .skew_ms =
             number_of(c, listener, "sasl.oauthbearer.clock.skew.seconds") *
             1000,
@@ -654,7 +656,9 @@ static bool is_principal(const char *p, size_t n)
     return memchr(p, ':', n) != NULL &&
            (strncasecmp(p, type, size) != 0 || strncmp(p, type, size) == 0) &&
            memmem(p, n, ",User:", size + 1) == NULL &&
-           memmem(p, n, ", User:", size + 2) == NULL;
+           memmem(p, n, ", User:", size + 2) == NULL &&
+           memmem(p, n, ",Role:", size + 1) == NULL &&
+           memmem(p, n, ", Role:", size + 2) == NULL;
 }
 
 /* Catches mistakes in super.users that would lock the operator out. */
@@ -669,10 +673,11 @@ static enum err super_users_check(const struct broker_config *c, char *why,
     for (size_t n; *(at += strspn(at, "; \t")) != '\0'; at += n) {
         n = strcspn(at, ";");
         if (!is_principal(at, n)) {
-            snprintf(why, why_size,
-                     "super.users: \"%.*s\" is not a valid principal: expected "
-                     "User:NAME, with semicolons between principals.",
-                     (int)(n < 200 ? n : 200), at);
+            snprintf(
+                why, why_size,
+                "super.users: \"%.*s\" is not a valid principal: expected "
+                "User:NAME or Role:NAME, with semicolons between principals.",
+                (int)(n < 200 ? n : 200), at);
             return ERR_INVALID;
         }
     }

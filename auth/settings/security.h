@@ -48,7 +48,7 @@ struct config_sasl {
 struct config_tokens {
     const char *keys_url;
     const char *audiences, *issuer;
-    const char *user_claim, *scope_claim;
+    const char *user_claim, *scope_claim, *groups_claim;
     int64_t skew_ms, refresh_ms;
     const char *jaas; /* may set ssl.truststore.location, as in Kafka */
 };

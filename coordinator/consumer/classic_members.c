@@ -146,6 +146,7 @@ void classic_members_join(struct classic_group *g, struct coordinator_join *req)
             .owned = arena_copy(&j->memory, s.owned.list,
                                 (size_t)s.owned.n * sizeof *s.owned.list),
             .user = req->user,
+            .roles = req->roles,
             .sees = req->sees,
             .sees_arg = req->sees_arg,
             .classic = req,

@@ -58,6 +58,7 @@ struct consumer_member {
     /* The principal that sent the member's last heartbeat; NULL before the
      * first heartbeat. */
     struct bytes user;
+    struct bytes roles; /* of that principal then, as a name_list */
     struct consumer_subscription subscription;
     struct consumer_current current;
     struct shares target;
@@ -71,6 +72,11 @@ struct consumer_member {
     struct env_timer revocation;
     UT_hash_handle hh;
 };
+
+static inline struct name_list consumer_roles(const struct consumer_member *m)
+{
+    return (struct name_list){m->roles.p, (size_t)bytes_blob(&m->roles).n};
+}
 
 struct consumer_group {
     struct classic_group *group; /* holds the group id and committed offsets */

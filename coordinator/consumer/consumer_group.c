@@ -102,6 +102,7 @@ static void member_free(struct consumer_member *m)
     }
     bytes_free(&m->id);
     bytes_free(&m->user);
+    bytes_free(&m->roles);
     mem_free(m);
 }
 

@@ -265,13 +265,14 @@ static bool same_current(const struct consumer_current *a,
            shares_equal(a->revoking, b->revoking);
 }
 
-/* Whether the target was computed without this member's current principal,
- * which decides the topics that its pattern may match. */
+/* Whether the target was computed without this member's current principal and
+ * roles, which decide the topics that its pattern may match. */
 static bool is_another_user(const struct draft *d)
 {
     return d->req->sees != NULL && d->subscription.regex.n > 0 &&
            (d->was == NULL || d->was->user.p == NULL ||
-            !bytes_is(&d->was->user, d->req->user));
+            !bytes_is(&d->was->user, d->req->user) ||
+            !name_list_equal(consumer_roles(d->was), d->req->roles));
 }
 
 static void update_member(struct draft *d, const struct classic_group *g)
@@ -404,6 +405,8 @@ static void heartbeat_done(struct replicated_write *w, void *state)
         if (m != NULL) {
             consumer_touch(m);
             bytes_set(&m->user, req->user.p, req->user.n);
+            bytes_set(&m->roles, req->roles.p,
+                      req->roles.size > 0 ? (int32_t)req->roles.size : -1);
         }
         if (m != NULL && req->classic != NULL) {
             /* Start the deadline for the classic member's SyncGroup. */

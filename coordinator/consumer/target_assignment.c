@@ -30,6 +30,7 @@ struct planned {
     /* NULL: the member that sent the request */
     const struct consumer_member *member;
     struct wire_str user;
+    struct name_list roles;
     struct resolved *resolved;
 };
 
@@ -74,8 +75,8 @@ static bool sees(const struct draft *d, const struct planned *m, topic_ref t)
         host.n--;
     }
     return req->sees == NULL ||
-           req->sees(req->sees_arg, d->gp->c->options.image, m->user, host,
-                     wire_str_of(t->name));
+           req->sees(req->sees_arg, d->gp->c->options.image, m->user, m->roles,
+                     host, wire_str_of(t->name));
 }
 
 /* Whether the request changes the member's regex. Only a new regex can be
@@ -178,7 +179,8 @@ static uint64_t subscription_key(const struct draft *d, const struct planned *m)
         h = hash_text(h, s->topics[i]);
     }
     return depends_on_user(d, m)
-               ? hash_text(hash_text(h, m->user), s->client_host)
+               ? hash_more(hash_text(hash_text(h, m->user), s->client_host),
+                           m->roles.p, m->roles.size)
                : h;
 }
 
@@ -190,6 +192,7 @@ static bool resolve_alike(const struct draft *d, const struct planned *a,
     return consumer_same_topics(x, y) &&
            (!depends_on_user(d, a) ||
             (text_equal(a->user, b->user) &&
+             name_list_equal(a->roles, b->roles) &&
              text_equal(x->client_host, y->client_host)));
 }
 
@@ -279,12 +282,15 @@ static void plan_begin(struct draft *d, struct plan *plan)
                 .member = m,
                 /* If this member's principal is unknown, use the sender's until
                  * the member's next heartbeat. */
-                .user =
-                    m->user.p == NULL ? d->req->user : bytes_text(&m->user)};
+                .user = m->user.p == NULL ? d->req->user : bytes_text(&m->user),
+                .roles = m->user.p == NULL ? d->req->roles : consumer_roles(m)};
         }
     }
-    plan->members[plan->n++] = (struct planned){
-        .subscription = &d->subscription, .id = d->id, .user = d->req->user};
+    plan->members[plan->n++] =
+        (struct planned){.subscription = &d->subscription,
+                         .id = d->id,
+                         .user = d->req->user,
+                         .roles = d->req->roles};
     qsort(plan->members, (size_t)plan->n, sizeof *plan->members, by_name);
     resolve_all(d, plan);
     plan_topics(d, plan);

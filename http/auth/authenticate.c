@@ -58,10 +58,17 @@ static void on_sasl_done(void *arg, const char *user)
     (void)user;
 }
 
+static void set_groups(void *arg, struct name_list groups)
+{
+    struct rest_call *call = arg;
+    call->groups = name_list_copy(&call->arena, groups);
+}
+
 static struct login_attempt *attempt_new(struct rest_call *call, rest_step next)
 {
     struct login_attempt *a = REST_NEW(call, struct login_attempt, 1);
-    sasl_init(&a->sasl, rules_of(call), on_sasl_done, NULL);
+    sasl_init(&a->sasl, rules_of(call), on_sasl_done, call);
+    a->sasl.set_groups = set_groups;
     a->next = next;
     rest_on_free(call, attempt_free, a);
     call_of(call)->login = a;

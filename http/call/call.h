@@ -12,6 +12,7 @@
 
 #include "base/kafka_error.h"
 #include "base/json/out.h"
+#include "base/name_list.h"
 #include "http/server/request.h"
 
 struct broker_shard;
@@ -66,7 +67,8 @@ struct rest_call {
     const char *path_prefix;
     /* The user name without "User:"; NULL on a public route. */
     const char *user;
-    bool tls; /* the connection is encrypted */
+    struct name_list groups; /* of its token or session; in the arena */
+    bool tls;                /* the connection is encrypted */
     /* The request body, of type application/json or any "+json" type. */
     struct buffer body;
     struct json_in json; /* the parsed body; absent if empty or streamed */

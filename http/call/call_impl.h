@@ -67,6 +67,7 @@ struct call {
     const struct rest_api *api;     /* NULL: no route matches */
     const struct rest_route *route;
     struct rest_identity identity;
+    struct role_cache *roles; /* NULL until rest_roles is called */
     struct cleanup *cleanups;
     unsigned holds;
     /* Cancels the operation that keeps the call allocated; or NULL. */

@@ -11,6 +11,7 @@
 #include "http/limits.h"
 #include "link/client/denial.h"
 #include "net/route/session.h"
+#include "net/api/authorizer.h"
 #include "schema/find_coordinator.h"
 #include "schema/list_offsets.h"
 #include "schema/offset_commit.h"
@@ -334,10 +335,28 @@ struct route_identity rest_identity_of(struct rest_call *call)
     bool is_console = http_text_is(
         http_request_field(&call->request, "x-requested-with"), CONSOLE_ID);
     return (struct route_identity){.principal = call->user,
+                                   .groups = call->groups,
                                    .host = c->identity.host,
                                    .listener = c->home->settings.security.name,
                                    .client_id = CLIENT_ID,
                                    .library = is_console ? CONSOLE_ID : NULL};
+}
+
+static void roles_free(void *cache)
+{
+    role_cache_clear(cache);
+}
+
+struct name_list rest_roles(struct rest_call *call)
+{
+    struct call *c = call_of(call);
+    ASSERT(call->user != NULL);
+    if (c->roles == NULL) {
+        c->roles = REST_NEW(call, struct role_cache, 1);
+        rest_on_free(call, roles_free, c->roles);
+    }
+    return authorizer_roles(call->shard->image, c->roles,
+                            wire_str_of(call->user), call->groups);
 }
 
 void rest_kafka_with(struct rest_call *call, const struct rest_kafka_options *o)

@@ -44,5 +44,7 @@ bool rest_has_one(struct rest_call *call, int32_t n_results);
 /* The call's identity, for a router session that outlives the call. The
  * returned strings belong to the call. */
 struct route_identity rest_identity_of(struct rest_call *call);
+/* The user's roles now. Copy them to keep them beyond this step. */
+struct name_list rest_roles(struct rest_call *call);
 
 #endif

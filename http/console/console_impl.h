@@ -31,7 +31,7 @@ void console_post_acl_risks(struct rest_call *call);
 
 /* permissions.c. Without a resource name, permission on any one resource of the
  * type is enough. */
-bool console_is_allowed(const struct rest_call *call, struct acl_question q);
+bool console_is_allowed(struct rest_call *call, struct acl_question q);
 void console_get_permission(struct rest_call *call);
 
 /* registry.c */

@@ -7,10 +7,11 @@
 #include "net/api/authorizer.h"
 #include "net/front.h"
 
-bool console_is_allowed(const struct rest_call *call, struct acl_question q)
+bool console_is_allowed(struct rest_call *call, struct acl_question q)
 {
     const struct authorizer *authorizer = front_authorizer(call->shard->broker);
     const struct acls *acls = image_acls(call->shard->image);
+    q.roles = rest_roles(call);
     if (q.resource == ACL_CLUSTER) {
         q.name = WIRE_STR(ACL_CLUSTER_NAME);
     }

@@ -7,6 +7,7 @@
  * every producer may create one and add versions to those that it created. */
 #include "broker/shard/shard.h"
 #include "http/call/call_impl.h"
+#include "http/call/kafka.h"
 #include "http/registry/request.h"
 #include "metadata/security/acl_names.h"
 #include "net/api/authorizer.h"
@@ -23,6 +24,7 @@ static struct acl_question topic_question(struct rest_call *call,
                                           struct wire_str name)
 {
     return (struct acl_question){.user = wire_str_of(call->user),
+                                 .roles = rest_roles(call),
                                  .host = call_of(call)->identity.host,
                                  .operation = operation,
                                  .resource = ACL_TOPIC,

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "metadata/controller/decide.h"
 #include "metadata/image/record.h"
+#include "metadata/security/roles.h"
 
 /* ---- the feature level --------------------------------------------------- */
 /* Whether `broker` prevents raising the cluster to `level`. If so, `why` gets
@@ -30,6 +31,23 @@ static bool blocks_level(const struct image_broker *broker, unsigned level,
     return !levels_include(levels, level);
 }
 
+/* An ACL that an earlier release stored without a meaning must not become a
+ * membership, which would make the ACLs of its role match. */
+static bool has_stored_membership(const struct image *image, unsigned level,
+                                  char *why, size_t size)
+{
+    const struct memberships *all = &image_acls(image)->memberships;
+    if (all->n == 0 || level < LEVEL_ACL_ROLES ||
+        image_level(image) >= LEVEL_ACL_ROLES) {
+        return false;
+    }
+    snprintf(why, size,
+             "%d ACL(s) would become role memberships; first delete the ACL of "
+             "%.40s on the user " PRINCIPAL_ROLE "%.30s",
+             all->n, all->list[0].member, all->list[0].role);
+    return true;
+}
+
 bool features_level_is_supported(const struct image *image, unsigned level,
                                  levels_told_fn told, void *arg, char *why,
                                  size_t why_size)
@@ -47,7 +65,7 @@ bool features_level_is_supported(const struct image *image, unsigned level,
                                      used > 0 ? ", " : "", one);
         }
     }
-    return used == 0;
+    return used == 0 && !has_stored_membership(image, level, why, why_size);
 }
 
 /* ---- deciding ------------------------------------------------------------ */

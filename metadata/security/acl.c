@@ -545,5 +545,6 @@ bool acl_filter_takes(const struct acl_filter *f, const struct acl *acl)
            (f->permission == ACL_PERMISSION_ANY ||
             f->permission == acl->permission) &&
            matches_text(f->principal, acl->principal) &&
-           matches_text(f->host, acl->host) && matches_name(f, acl);
+           matches_text(f->host, acl->host) && matches_name(f, acl) &&
+           !(f->skips_memberships && acl_is_membership(acl));
 }

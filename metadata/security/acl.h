@@ -89,11 +89,11 @@ int acl_principal_order(const char *principal, const char *type,
 
 /* An index of the ACLs that are role memberships (roles.h), sorted by member
  * and then role. The strings belong to those ACLs. */
-struct membership {
+struct role_member {
     const char *member, *role; /* "Group:finance", "billing" */
 };
 struct memberships {
-    struct membership *list;
+    struct role_member *list;
     int n, capacity;
     uint64_t version; /* rises with every change */
 };
@@ -118,9 +118,9 @@ int acls_index(const struct acls *acls, const struct acl *acl);
 
 /* An authorization request. */
 struct acl_question {
-    struct wire_str user; /* without "User:" */
+    struct wire_str user;   /* without "User:" */
     struct name_list roles; /* all roles of the caller, from roles_resolve */
-    const char *host;     /* the client's address */
+    const char *host;       /* the client's address */
     enum acl_operation operation;
     enum acl_resource resource;
     struct wire_str name;
@@ -147,7 +147,12 @@ bool acls_allow_any(const struct acls *acls, const struct acl_question *q);
 struct acl_filter {
     int8_t resource, pattern, operation, permission;
     struct wire_str name, principal, host;
+    bool skips_memberships; /* of roles (roles.h) */
 };
+/* The version of the ACL requests that added the resource type USER. Earlier
+ * versions neither list nor delete memberships, because their clients may fail
+ * on an unknown type. */
+#define ACL_USER_VERSION 3
 bool acl_filter_takes(const struct acl_filter *filter, const struct acl *acl);
 
 #endif

@@ -3,6 +3,7 @@
 #include "metadata/controller/decide.h"
 #include "metadata/image/record.h"
 #include "metadata/limits.h"
+#include "metadata/security/roles.h"
 
 /* Returns false if the ACL is rejected. */
 static bool check_texts(const struct acl *acl,
@@ -33,6 +34,22 @@ static bool check_texts(const struct acl *acl,
     return result->error == KAFKA_NONE;
 }
 
+/* Returns false if the ACL is rejected. */
+static bool check_membership(const struct decide *d, const struct acl *acl,
+                             struct metadata_topic_result *result)
+{
+    const char *problem = membership_problem(acl);
+    if (problem != NULL) {
+        decide_refuse(result, KAFKA_INVALID_REQUEST, "%s", problem);
+    } else if (acl_is_membership(acl) &&
+               image_level(d->image) < LEVEL_ACL_ROLES) {
+        decide_refuse(result, KAFKA_UNSUPPORTED_VERSION,
+                      "Roles are not available until the cluster upgrade is "
+                      "finalized (flotilla cluster finalize).");
+    }
+    return result->error == KAFKA_NONE;
+}
+
 void decide_acls(struct decide *d, const struct change *change)
 {
     const struct acls *acls = image_acls(d->image);
@@ -46,6 +63,7 @@ void decide_acls(struct decide *d, const struct change *change)
         } else if (!c->there && acls_have(acls, &c->acl)) {
             record_put_acl(decide_records(d), &c->acl, false);
         } else if (c->there && check_texts(&c->acl, result) &&
+                   check_membership(d, &c->acl, result) &&
                    !acls_have(acls, &c->acl)) {
             if (acls->n + d->n_new_acls++ >= LIMIT_ACLS) {
                 decide_refuse(result, KAFKA_POLICY_VIOLATION,

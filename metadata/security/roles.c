@@ -97,7 +97,7 @@ void memberships_add(struct memberships *all, const struct acl *acl)
     }
     memmove(&all->list[at + 1], &all->list[at],
             (size_t)(all->n - at) * sizeof *all->list);
-    all->list[at] = (struct membership){acl->principal, membership_role(acl)};
+    all->list[at] = (struct role_member){acl->principal, membership_role(acl)};
     all->n++;
     all->version++;
 }

@@ -18,20 +18,41 @@
 #define GROUP_OPERATIONS 3400
 #define CLUSTER_OPERATIONS 8096
 
+struct name_list access_roles(const struct request *rq)
+{
+    const struct request_client *client = rq->client;
+    return authorizer_roles(rq->shard->image, client->roles, client->principal,
+                            client->groups);
+}
+
 bool access_allows(const struct request *rq, enum access op,
                    enum acl_resource type, struct wire_str name)
 {
     /* The image may be read only on the request's shard. */
     ASSERT(request_is_active(rq));
     const struct authorizer *authorizer = front_authorizer(rq->shard->broker);
-    const struct acls *acls = image_acls(rq->shard->image);
+    if (authorizer == NULL || op == ACCESS_GRANTED || rq->client->internal) {
+        return true;
+    }
     struct acl_question q = {.user = rq->client->principal,
+                             .roles = access_roles(rq),
                              .host = rq->client->host,
                              .operation = (enum acl_operation)op,
                              .resource = type,
                              .name = name};
-    return authorizer == NULL || op == ACCESS_GRANTED || rq->client->internal ||
-           authorizer_allows(authorizer, acls, &q);
+    return authorizer_allows(authorizer, image_acls(rq->shard->image), &q);
+}
+
+bool access_is_super_user(const struct broker_shard *s, struct wire_str user)
+{
+    const struct authorizer *authorizer = front_authorizer(s->broker);
+    struct role_cache cache = {0};
+    struct name_list roles =
+        authorizer_roles(s->image, &cache, user, (struct name_list){0});
+    bool is =
+        authorizer != NULL && authorizer_has_super(authorizer, user, roles);
+    role_cache_clear(&cache);
+    return is;
 }
 
 /* Logs a denied attempt to change something. */
@@ -227,12 +248,13 @@ bool access_is_deleted(const struct broker_shard *s, const struct uuid *topic)
 }
 
 bool access_sees_topic(const void *authorizer, const struct image *image,
-                       struct wire_str user, struct wire_str host,
-                       struct wire_str topic)
+                       struct wire_str user, struct name_list roles,
+                       struct wire_str host, struct wire_str topic)
 {
     char at[LIMIT_ADDRESS];
     snprintf(at, sizeof at, "%.*s", (int)host.n, host.n > 0 ? host.p : "");
     struct acl_question q = {.user = user,
+                             .roles = roles,
                              .host = at,
                              .operation = ACL_DESCRIBE,
                              .resource = ACL_TOPIC,
@@ -280,6 +302,7 @@ enum kafka_error access_producer(const struct request *rq)
 {
     const struct authorizer *authorizer = front_authorizer(rq->shard->broker);
     struct acl_question q = {.user = rq->client->principal,
+                             .roles = access_roles(rq),
                              .host = rq->client->host,
                              .operation = ACL_WRITE,
                              .resource = ACL_TOPIC};
@@ -312,6 +335,26 @@ enum kafka_error access_tokens_of(struct request *rq, enum access op,
     return access_allows(rq, op, ACL_USER, wire_str_of(name))
                ? KAFKA_NONE
                : KAFKA_DELEGATION_TOKEN_AUTHORIZATION_FAILED;
+}
+
+bool access_is_limited_by_groups(struct request *rq)
+{
+    const struct acls *acls = access_acls(rq);
+    struct name_list all = access_roles(rq);
+    if (acls == NULL || all.size == 0) {
+        return false;
+    }
+    struct name_list own = roles_resolve(acls, rq->client->principal,
+                                         (struct name_list){0}, &rq->arena);
+    for (int i = 0; i < acls->n; i++) {
+        const struct acl *acl = &acls->list[i];
+        const char *role = principal_name(acl->principal, PRINCIPAL_ROLE);
+        if (acl->permission == ACL_DENY && role != NULL &&
+            name_list_has(all, role) && !name_list_has(own, role)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 enum kafka_error access_token(const struct request *rq, struct wire_str id)

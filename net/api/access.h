@@ -29,6 +29,10 @@ enum access {
 /* Whether the client has a permission. It logs no denial. */
 bool access_allows(const struct request *rq, enum access op,
                    enum acl_resource type, struct wire_str name);
+/* The client's roles now. Copy them to keep them beyond this event. */
+struct name_list access_roles(const struct request *rq);
+/* Whether super.users lists the user, or a role that names that user. */
+bool access_is_super_user(const struct broker_shard *s, struct wire_str user);
 /* Whether it may describe every name of this type, whether or not that exists.
  */
 bool access_describes_every(const struct request *rq, enum acl_resource type);
@@ -81,8 +85,8 @@ int access_deleted_topics(struct request *rq,
  * requests. Runs on any thread. `authorizer` comes from front_authorizer, and
  * is not NULL. */
 bool access_sees_topic(const void *authorizer, const struct image *image,
-                       struct wire_str user, struct wire_str host,
-                       struct wire_str topic);
+                       struct wire_str user, struct name_list roles,
+                       struct wire_str host, struct wire_str topic);
 
 /* ---- groups -------------------------------------------------------------- */
 /* Returns NONE or GROUP_AUTHORIZATION_FAILED. */
@@ -120,6 +124,9 @@ const struct tokens *access_tokens(const struct request *rq);
 enum kafka_error access_tokens_of(struct request *rq, enum access op,
                                   struct wire_str user);
 enum kafka_error access_token(const struct request *rq, struct wire_str id);
+/* Whether a role that the client has only through its groups has a deny ACL. A
+ * delegation token has no groups, and so would escape that ACL. */
+bool access_is_limited_by_groups(struct request *rq);
 
 /* The audit log. The caller must have checked that the client may describe the
  * cluster and its configuration. */

@@ -29,12 +29,43 @@ void authorizer_free(struct authorizer *a)
     }
 }
 
+struct name_list authorizer_roles(const struct image *image,
+                                  struct role_cache *cache,
+                                  struct wire_str user, struct name_list groups)
+{
+    const struct acls *acls = image_acls(image);
+    return acls->memberships.n == 0 || image_level(image) < LEVEL_ACL_ROLES
+               ? (struct name_list){0}
+               : role_cache_get(cache, acls, user, groups);
+}
+
+/* Whether the entry of super.users is `type` followed by `name`. */
+static bool entry_is(struct wire_str entry, const char *type,
+                     struct wire_str name)
+{
+    int32_t n = (int32_t)strlen(type);
+    return entry.n >= n && memcmp(entry.p, type, (size_t)n) == 0 &&
+           wire_str_equal(name, (struct wire_str){entry.p + n, entry.n - n});
+}
+
+static bool entry_matches(struct wire_str entry, struct wire_str user,
+                          struct name_list roles)
+{
+    const char *role = name_list_next(roles, NULL);
+    while (role != NULL &&
+           !entry_is(entry, PRINCIPAL_ROLE, wire_str_of(role))) {
+        role = name_list_next(roles, role);
+    }
+    return role != NULL || entry_is(entry, PRINCIPAL_USER, user);
+}
+
 static bool is_blank(char c)
 {
     return (unsigned char)c <= ' ';
 }
 
-bool authorizer_is_super(const char *super_users, struct wire_str user)
+bool authorizer_is_super(const char *super_users, struct wire_str user,
+                         struct name_list roles)
 {
     const char *at = super_users;
     while (*at != '\0') {
@@ -46,9 +77,8 @@ bool authorizer_is_super(const char *super_users, struct wire_str user)
         while (at < end && is_blank(end[-1])) {
             end--;
         }
-        if (end - at >= 5 && memcmp(at, "User:", 5) == 0 &&
-            wire_str_equal(
-                user, (struct wire_str){at + 5, (int32_t)(end - at) - 5})) {
+        if (entry_matches((struct wire_str){at, (int32_t)(end - at)}, user,
+                          roles)) {
             return true;
         }
         at = next;
@@ -56,16 +86,17 @@ bool authorizer_is_super(const char *super_users, struct wire_str user)
     return false;
 }
 
-bool authorizer_has_super(const struct authorizer *a, struct wire_str user)
+bool authorizer_has_super(const struct authorizer *a, struct wire_str user,
+                          struct name_list roles)
 {
-    return authorizer_is_super(a->super_users, user);
+    return authorizer_is_super(a->super_users, user, roles);
 }
 
 bool authorizer_allows(const struct authorizer *a, const struct acls *acls,
                        struct acl_question *q)
 {
     q->allow_without = a->allow_without;
-    return authorizer_is_super(a->super_users, q->user) ||
+    return authorizer_is_super(a->super_users, q->user, q->roles) ||
            acls_decide(acls, q).allowed;
 }
 

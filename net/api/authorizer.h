@@ -4,7 +4,8 @@
 #define NET_API_AUTHORIZER_H
 
 #include "config/keys.h"
-#include "metadata/security/acl.h"
+#include "metadata/image/image.h"
+#include "metadata/security/roles.h"
 
 /* A broker's authorization settings. Immutable and thread-safe. */
 struct authorizer;
@@ -12,10 +13,19 @@ struct authorizer;
 struct authorizer *authorizer_new(const struct broker_config *config);
 void authorizer_free(struct authorizer *authorizer);
 
-/* Whether `super.users` lists "User:" with exactly this authenticated name. */
-bool authorizer_is_super(const char *super_users, struct wire_str user);
+/* A caller's roles in this image: none below LEVEL_ACL_ROLES. The result is
+ * valid until `cache` is next used. */
+struct name_list authorizer_roles(const struct image *image,
+                                  struct role_cache *cache,
+                                  struct wire_str user,
+                                  struct name_list groups);
+
+/* Whether `super.users` lists "User:" with exactly this authenticated name, or
+ * "Role:" with one of the roles. */
+bool authorizer_is_super(const char *super_users, struct wire_str user,
+                         struct name_list roles);
 bool authorizer_has_super(const struct authorizer *authorizer,
-                          struct wire_str user);
+                          struct wire_str user, struct name_list roles);
 bool authorizer_allows(const struct authorizer *authorizer,
                        const struct acls *acls, struct acl_question *question);
 /* Whether the operation is allowed on at least one resource of the type. */

@@ -18,6 +18,24 @@ bool channel_reaches(const struct broker_shard *shard, node_id node)
            transport_peer_level(shard->transport, node) >= LEVEL_ROUTING;
 }
 
+/* A token can have hundreds of groups, so they are sent only with a
+ * generation's first request, and with the first after they have changed. The
+ * other broker executes no later request before that one. A broker without
+ * LEVEL_ACL_ROLES keeps the cluster below that level, where groups have no
+ * effect, and its upgrade starts a new generation. */
+static bool sends_groups(struct route_channel *channel, uint64_t sequence)
+{
+    const struct request_client *client = channel->client;
+    if (channel->groups_version != client->groups_version) {
+        channel->groups_version = client->groups_version;
+        channel->groups_sequence = sequence;
+    }
+    return client->groups_version != 0 &&
+           (sequence == 0 || sequence == channel->groups_sequence) &&
+           transport_peer_level(channel->shard->transport, channel->node) >=
+               LEVEL_ACL_ROLES;
+}
+
 /* `call` is NULL unless the kind is ENVELOPE_REQUEST. */
 static void transmit(struct route_channel *channel, enum envelope_kind kind,
                      const struct channel_call *call, struct rpc_call *rpc)
@@ -30,6 +48,7 @@ static void transmit(struct route_channel *channel, enum envelope_kind kind,
                          .sequence = call != NULL ? call->sequence : 0,
                          .hurried = call != NULL && call->hurried,
                          .client = *channel->client};
+    e.has_groups = call != NULL && sends_groups(channel, call->sequence);
     /* Only the first request opens the connection on the other broker. */
     if (e.sequence > 0 ||
         image_level(channel->shard->image) < ENVELOPE_LIBRARY_LEVEL) {

@@ -44,6 +44,9 @@ struct route_channel {
     struct broker_shard *shard;
     const struct request_client *client;
     uint64_t generation, next_sequence;
+    /* The version of the client's groups that was last sent, and with which
+     * request. */
+    uint64_t groups_version, groups_sequence;
     uint64_t linger_until_ms; /* 0 while the client is connected */
     bool backs_off;
     struct env_timer timer; /* runs while calls are pending */

@@ -6,6 +6,8 @@
  * broker. Such a client always has VIEW_DIRECT. */
 #define VIEW_INTERNAL 127
 #define VIEW_HAS_LIBRARY 0x80
+#define FLAG_HURRIED 1
+#define FLAG_HAS_GROUPS 2
 
 void envelope_write(struct wire_writer *w, const struct envelope *e)
 {
@@ -19,7 +21,8 @@ void envelope_write(struct wire_writer *w, const struct envelope *e)
     struct wire_bytes principal = {(const uint8_t *)e->client.principal.p,
                                    e->client.principal.n};
     wire_write_i64(w, (int64_t)e->sequence);
-    wire_write_bool(w, e->hurried);
+    wire_write_i8(w, (int8_t)((e->hurried ? FLAG_HURRIED : 0) |
+                              (e->has_groups ? FLAG_HAS_GROUPS : 0)));
     bool has_library = e->client.library[0] != '\0';
     int view = e->client.internal ? VIEW_INTERNAL : (int)e->client.view;
     wire_write_i8(w, (int8_t)(view | (has_library ? VIEW_HAS_LIBRARY : 0)));
@@ -29,6 +32,22 @@ void envelope_write(struct wire_writer *w, const struct envelope *e)
     if (has_library) {
         wire_write_string(w, wire_str_of(e->client.library), false, false);
     }
+    if (e->has_groups) {
+        struct wire_bytes groups = {(const uint8_t *)e->client.groups.p,
+                                    (int32_t)e->client.groups.size};
+        wire_write_bytes(w, groups, false, false);
+    }
+}
+
+static struct name_list read_groups(struct wire_reader *r)
+{
+    struct wire_bytes bytes = wire_read_bytes(r, false, false);
+    struct name_list groups = {(const char *)bytes.p,
+                               bytes.n > 0 ? (size_t)bytes.n : 0};
+    if (!name_list_is_valid(groups)) {
+        wire_fail(r, ERR_INVALID);
+    }
+    return groups;
 }
 
 /* The caller must have zeroed `out`. */
@@ -76,7 +95,9 @@ bool envelope_read(struct wire_reader *r, struct envelope *e)
     e->generation = (uint64_t)wire_read_i64(r);
     if (e->kind == ENVELOPE_REQUEST) {
         e->sequence = (uint64_t)wire_read_i64(r);
-        e->hurried = wire_read_bool(r);
+        int flags = read_enum(r, (FLAG_HURRIED | FLAG_HAS_GROUPS) + 1);
+        e->hurried = (flags & FLAG_HURRIED) != 0;
+        e->has_groups = (flags & FLAG_HAS_GROUPS) != 0;
         bool has_library = read_view(r, &e->client);
         struct wire_bytes user = wire_read_bytes(r, false, false);
         e->client.principal = (struct wire_str){(const char *)user.p, user.n};
@@ -85,6 +106,9 @@ bool envelope_read(struct wire_reader *r, struct envelope *e)
         e->client.listener = e->listener;
         if (has_library) {
             read_text(r, e->client.library, sizeof e->client.library);
+        }
+        if (e->has_groups) {
+            e->client.groups = read_groups(r);
         }
     }
     return r->err == ERR_OK;

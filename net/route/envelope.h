@@ -2,9 +2,10 @@
  * LEVEL_ROUTING. Pure. The types are those of the Kafka protocol:
  *
  *   i8 kind, i64 incarnation, i64 connection, i64 generation
- *   with ENVELOPE_REQUEST: i64 sequence, bool hurried, i8 view,
+ *   with ENVELOPE_REQUEST: i64 sequence, i8 flags (1: hurried), i8 view,
  *   bytes principal, string host, string listener, string library if the view
- *   has the bit 0x80, and then the Kafka request without its size
+ *   has the bit 0x80, bytes groups (a name_list) if the flags have the bit 2,
+ *   and then the Kafka request without its size
  *
  * The status of the response to an ENVELOPE_REQUEST is:
  *   ERR_OK            the body is the Kafka response with its size, or empty
@@ -38,6 +39,9 @@ struct envelope {
     uint64_t generation; /* rises when a channel starts again */
     uint64_t sequence;   /* from 0 in each generation */
     bool hurried;
+    /* client.groups replaces the groups that the channel has sent before. Only
+     * for brokers that support LEVEL_ACL_ROLES. */
+    bool has_groups;
     struct request_client client; /* its names and its view */
     /* Storage for the client's listener name after envelope_read. */
     char listener[CONFIG_LISTENER_NAME_MAX];

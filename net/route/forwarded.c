@@ -228,6 +228,9 @@ static void serve(void *arg, struct rpc_request *rpc, node_id from,
         status = client != NULL ? ERR_OK : ERR_NOT_READY;
     }
     if (status == ERR_OK) {
+        if (e.has_groups) {
+            connection_set_groups(client->connection, e.client.groups);
+        }
         execute(client, rpc, &r, e.hurried);
     } else {
         rpc_respond(rpc, status, NULL, 0);

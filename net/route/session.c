@@ -26,6 +26,7 @@ struct route_session {
     struct request_client client;
     char listener[CONFIG_LISTENER_NAME_MAX];
     char *principal, *client_id;
+    struct buffer groups;
     struct connection *connection; /* NULL: the next call opens a connection */
     struct route_pending *pending; /* oldest first */
     unsigned n_pending;
@@ -132,6 +133,10 @@ struct route_session *route_session_open(struct broker_shard *shard,
         s->principal = mem_strdup(identity->principal);
         s->client.principal = wire_str_of(s->principal);
     }
+    if (identity->groups.size > 0) {
+        buffer_append(&s->groups, identity->groups.p, identity->groups.size);
+        s->client.groups = name_list_of(&s->groups);
+    }
     if (identity->client_id != NULL) {
         s->client_id = mem_strdup(identity->client_id);
     }
@@ -157,6 +162,7 @@ void route_session_close(struct route_session *session)
     }
     env_timer_stop(&session->deliver);
     mem_free(session->principal);
+    buffer_free(&session->groups);
     mem_free(session->client_id);
     session->closed = true;
     if (!session->delivering) {

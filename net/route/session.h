@@ -20,14 +20,16 @@
 #define NET_ROUTE_SESSION_H
 
 #include "base/codec/codec.h"
+#include "base/name_list.h"
 
 struct broker_shard;
 struct route_session;
 
 /* The client that a session acts as. The strings are copied. */
 struct route_identity {
-    const char *principal; /* without "User:"; NULL: ANONYMOUS */
-    const char *host;      /* IP address, without port or brackets */
+    const char *principal;   /* without "User:"; NULL: ANONYMOUS */
+    struct name_list groups; /* of its OAuth token */
+    const char *host;        /* IP address, without port or brackets */
     /* The listener whose addresses Metadata responses show. NULL or an unknown
      * name selects each broker's first listener. */
     const char *listener;

@@ -692,6 +692,8 @@ void connection_maybe_free(struct connection *c)
         mem_free(c->client.sasl);
     }
     mem_free(c->principal);
+    mem_free(c->groups);
+    role_cache_clear(&c->roles);
     mem_free(c);
     finish_when_empty(all);
 }
@@ -714,6 +716,26 @@ static void set_principal(void *arg, const char *user)
     mem_free(c->principal);
     c->principal = mem_strdup(user);
     c->client.principal = wire_str_of(c->principal);
+    role_cache_clear(&c->roles);
+}
+
+void connection_set_groups(struct connection *c, struct name_list groups)
+{
+    if (name_list_equal(groups, c->client.groups)) {
+        return;
+    }
+    mem_free(c->groups);
+    c->groups = groups.size == 0
+                    ? NULL
+                    : memcpy(mem_alloc(groups.size), groups.p, groups.size);
+    c->client.groups = (struct name_list){c->groups, groups.size};
+    c->client.groups_version++;
+    role_cache_clear(&c->roles);
+}
+
+static void set_groups(void *arg, struct name_list groups)
+{
+    connection_set_groups(arg, groups);
 }
 
 struct request_client *connection_client(struct request *rq)
@@ -734,6 +756,7 @@ struct connection *connection_new(struct connections *all, const char *listener)
     env_timer_init(all->env, &c->unmute, unmute, c);
     c->client = (struct request_client){
         .principal = CLIENT_ANONYMOUS,
+        .roles = &c->roles,
         .listener = listener,
         .connection = all->options.connection_first + all->n_adopted++,
         .opened_ms = c->active_ms,
@@ -762,6 +785,7 @@ void connections_adopt(struct connections *all, struct env_stream *stream,
     if (origin->sasl != NULL) {
         c->client.sasl = mem_alloc(sizeof *c->client.sasl);
         sasl_init(c->client.sasl, origin->sasl, set_principal, c);
+        c->client.sasl->set_groups = set_groups;
     }
     host_of(env_stream_peer(stream), c->client.host, sizeof c->client.host);
     all->numbers->connections++;

@@ -82,6 +82,9 @@ void connections_free(struct connections *c);
 
 /* The client of a request, for the router and ApiVersions to change. */
 struct request_client *connection_client(struct request *rq);
+/* Replaces the client's groups with a copy of `groups`. */
+struct connection;
+void connection_set_groups(struct connection *c, struct name_list groups);
 /* Counts memory that requests hold outside their frames and arenas. */
 void connections_take_memory(struct connections *all, size_t size);
 void connections_return_memory(struct connections *all, size_t size);

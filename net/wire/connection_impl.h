@@ -3,6 +3,7 @@
 #define NET_WIRE_CONNECTION_IMPL_H
 
 #include "broker/broker.h"
+#include "metadata/security/roles.h"
 #include "net/limits.h"
 #include "net/quota/throttle.h"
 #include "net/wire/connection.h"
@@ -68,7 +69,9 @@ struct connection {
     } inner;
     struct admission_place *place;
     struct request_client client;
-    char *principal;    /* its bytes; NULL: it is nobody */
+    char *principal; /* its bytes; NULL: it is nobody */
+    char *groups;    /* the bytes of client.groups */
+    struct role_cache roles;
     uint64_t active_ms; /* last byte in or out */
     struct {            /* the silence since active_ms, for is_stuck */
         uint64_t since_ms;

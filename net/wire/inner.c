@@ -24,6 +24,9 @@ struct connection *inner_open(struct connections *all,
     c->client.principal.p = c->principal;
     c->client.listener = c->inner.listener;
     c->client.connection = number;
+    c->client.roles = &c->roles;
+    c->client.groups = (struct name_list){0};
+    connection_set_groups(c, client->groups);
     /* Treat the connection as old: the client may have sent the first request
      * long before this connection was opened (end_guard.h). */
     c->client.opened_ms = 0;

@@ -9,8 +9,10 @@
 #include "base/arena.h"
 #include "base/codec/codec.h"
 #include "base/codec/wire.h"
+#include "base/name_list.h"
 
 struct broker_shard;
+struct role_cache;
 
 /* How responses describe the brokers. Sent to peers: only append. */
 enum client_view {
@@ -25,8 +27,13 @@ enum client_view {
 /* Who asks; lives as long as its connection. */
 struct request_client {
     struct wire_str principal; /* of a user, without "User:" */
-    char host[64];             /* its IP address */
-    const char *listener;      /* name of the listener it came by */
+    /* The groups in its OAuth token. A reauthentication may replace and free
+     * them, and then raises the version from 0. */
+    struct name_list groups;
+    uint64_t groups_version;
+    struct role_cache *roles; /* of its connection; see access_roles */
+    char host[64];            /* its IP address */
+    const char *listener;     /* name of the listener it came by */
     struct sasl *sasl;   /* auth/sasl.h; NULL: the listener asks for none */
     uint64_t connection; /* no two of a broker have the same */
     uint64_t opened_ms;  /* of the connection, by env_now_ms */

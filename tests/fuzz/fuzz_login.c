@@ -149,11 +149,13 @@ static void read_sasl(struct fuzz_in *in, uint64_t kind)
 /* Signs the claims correctly, so that they are parsed. */
 static void read_claims(const struct fuzz_in *in, uint64_t kind)
 {
-    static char sub[] = "sub", scope[] = "scope", one[] = "a, b";
+    static char sub[] = "sub", scope[] = "scope", one[] = "a, b",
+                path[] = "a.b";
     const struct jwt_rules r = {.audiences = (kind & 1) != 0 ? one : NULL,
                                 .issuer = (kind & 2) != 0 ? one : NULL,
                                 .user_claim = sub,
                                 .scope_claim = scope,
+                                .groups_claim = (kind & 1) != 0 ? path : NULL,
                                 .skew_ms = 30000};
     struct jwt token;
     struct buffer b = {0};
@@ -170,6 +172,8 @@ static void read_claims(const struct fuzz_in *in, uint64_t kind)
     FUZZ_CHECK(right == (why == NULL) && !missed);
     FUZZ_CHECK(!right || (token.user[0] != '\0' &&
                           token.expires_ms > NOW_MS - r.skew_ms));
+    FUZZ_CHECK(name_list_is_valid(name_list_of(&token.groups)));
+    buffer_free(&token.groups);
     free(exact);
     free(text);
     buffer_free(&b);

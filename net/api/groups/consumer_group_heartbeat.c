@@ -179,6 +179,7 @@ void api_consumer_group_heartbeat(struct request *rq)
             wire_str_of(arena_printf(&rq->arena, "/%s", rq->client->host)),
         .regex = in->subscribed_topic_regex,
         .user = wire_str_of(api_cstr(rq, rq->client->principal)),
+        .roles = name_list_copy(&rq->arena, access_roles(rq)),
         .assignor = in->server_assignor,
         .member_epoch = in->member_epoch,
         .rebalance_timeout_ms = in->rebalance_timeout_ms,

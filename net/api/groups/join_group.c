@@ -76,6 +76,7 @@ void api_join_group(struct request *rq)
             wire_str_of(arena_printf(&rq->arena, "/%s", rq->client->host))),
         .reason = api_text(in->reason),
         .user = wire_str_of(api_cstr(rq, rq->client->principal)),
+        .roles = name_list_copy(&rq->arena, access_roles(rq)),
         .session_timeout_ms = in->session_timeout_ms,
         .rebalance_timeout_ms = in->rebalance_timeout_ms < 0
                                     ? in->session_timeout_ms

@@ -65,6 +65,7 @@ static void send_query(struct preview_call *call, const struct preview_query *q,
     if (call->session == NULL) {
         const struct route_identity identity = {
             .principal = api_cstr(rq, rq->client->principal),
+            .groups = rq->client->groups,
             .host = rq->client->host,
             .listener = rq->client->listener,
             .client_id = CLIENT_ID,

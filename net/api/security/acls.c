@@ -85,13 +85,15 @@ void api_describe_acls(struct request *rq)
     out.error_message = WIRE_NULL_STR;
     out.error_code = (int16_t)access_cluster(rq, ACCESS_DESCRIBE);
     const struct acls *acls = access_acls(rq);
-    const struct acl_filter filter = {.resource = in.resource_type_filter,
-                                      .pattern = in.pattern_type_filter,
-                                      .operation = in.operation,
-                                      .permission = in.permission_type,
-                                      .name = in.resource_name_filter,
-                                      .principal = in.principal_filter,
-                                      .host = in.host_filter};
+    const struct acl_filter filter = {
+        .resource = in.resource_type_filter,
+        .pattern = in.pattern_type_filter,
+        .operation = in.operation,
+        .permission = in.permission_type,
+        .name = in.resource_name_filter,
+        .principal = in.principal_filter,
+        .host = in.host_filter,
+        .skips_memberships = rq->api_version < ACL_USER_VERSION};
     if (acls == NULL) {
         out.error_code = KAFKA_SECURITY_DISABLED;
         out.error_message =
@@ -204,15 +206,18 @@ struct delete_call {
     int n_changes;
 };
 
-static struct acl_filter filter_of(const struct delete_acls_request_filter *in)
+static struct acl_filter filter_of(const struct request *rq,
+                                   const struct delete_acls_request_filter *in)
 {
-    return (struct acl_filter){.resource = in->resource_type_filter,
-                               .pattern = in->pattern_type_filter,
-                               .operation = in->operation,
-                               .permission = in->permission_type,
-                               .name = in->resource_name_filter,
-                               .principal = in->principal_filter,
-                               .host = in->host_filter};
+    return (struct acl_filter){
+        .resource = in->resource_type_filter,
+        .pattern = in->pattern_type_filter,
+        .operation = in->operation,
+        .permission = in->permission_type,
+        .name = in->resource_name_filter,
+        .principal = in->principal_filter,
+        .host = in->host_filter,
+        .skips_memberships = rq->api_version < ACL_USER_VERSION};
 }
 
 static void match_one(struct request *rq, const struct acl *acl,
@@ -279,7 +284,7 @@ static int delete_step(struct api_walk *walk)
     }
     to->error_code = (int16_t)access_cluster(rq, ACCESS_ALTER);
     if (to->error_code == KAFKA_NONE) {
-        const struct acl_filter filter = filter_of(&call->in.filters[at]);
+        const struct acl_filter filter = filter_of(rq, &call->in.filters[at]);
         match_all(rq, &filter, to);
     }
     return 1 + acls->n / ACLS_PER_STEP;

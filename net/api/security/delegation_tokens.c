@@ -176,8 +176,9 @@ static enum kafka_error create_check(struct request *rq,
     if (!may_manage_tokens(rq)) {
         return KAFKA_DELEGATION_TOKEN_REQUEST_NOT_ALLOWED;
     }
-    if (!own &&
-        access_tokens_of(rq, ACCESS_CREATE_TOKENS, call->owner) != KAFKA_NONE) {
+    if (own ? access_is_limited_by_groups(rq)
+            : access_tokens_of(rq, ACCESS_CREATE_TOKENS, call->owner) !=
+                  KAFKA_NONE) {
         return KAFKA_DELEGATION_TOKEN_AUTHORIZATION_FAILED;
     }
     bool users = own || wire_str_is(in->owner_principal_type, TYPE);

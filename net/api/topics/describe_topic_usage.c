@@ -7,7 +7,6 @@
 #include <sys/param.h>
 
 #include "net/api/api.h"
-#include "net/api/authorizer.h"
 #include "net/api/walk.h"
 #include "net/front.h"
 #include "net/route/session.h"
@@ -181,6 +180,7 @@ static void ask_peers(struct usage_call *call)
     int n = image_brokers(rq->shard->image, &brokers);
     const struct route_identity identity = {
         .principal = api_cstr(rq, rq->client->principal),
+        .groups = rq->client->groups,
         .host = rq->client->host,
         .listener = rq->client->listener,
         .client_id = api_cstr(rq, rq->client_id),
@@ -222,8 +222,6 @@ static void add_row(void *arg, const struct client_row *row)
         (call->in.max_idle_ms > 0 && row->idle_ms > call->in.max_idle_ms)) {
         return;
     }
-    const struct authorizer *authorizer =
-        front_authorizer(call->task.to->broker);
     const struct describe_topic_usage_response_client out = {
         .topic = topic->out->name,
         .role = wire_str_of(client_role_name(row->role)),
@@ -231,8 +229,7 @@ static void add_row(void *arg, const struct client_row *row)
         .client_id = row->client.client_id,
         .host = row->client.host,
         .library = row->library,
-        .super_user = authorizer != NULL &&
-                      authorizer_has_super(authorizer, row->client.user),
+        .super_user = access_is_super_user(call->task.to, row->client.user),
         .bytes = row->total.bytes,
         .records = row->total.records,
         .bytes_per_second = row->bytes_per_second,

@@ -159,8 +159,10 @@ static void heard(struct coordinator_consumer_heartbeat *beat)
 static bool coffee_is_hidden;
 
 static bool sees(const void *arg, const struct image *of, struct wire_str user,
-                 struct wire_str host, struct wire_str topic)
+                 struct name_list roles, struct wire_str host,
+                 struct wire_str topic)
 {
+    (void)roles;
     ck_assert(arg == &coffee_is_hidden && of == image &&
               wire_str_is(host, "h"));
     return !coffee_is_hidden || !wire_str_is(user, "user-0") ||
@@ -572,12 +574,12 @@ START_TEST(test_revocation__has_its_whole_time)
 END_TEST
 
 static bool count_sees(const void *arg, const struct image *of,
-                       struct wire_str user, struct wire_str host,
-                       struct wire_str topic)
+                       struct wire_str user, struct name_list roles,
+                       struct wire_str host, struct wire_str topic)
 {
     int *n = (int *)(uintptr_t)arg;
     ++*n;
-    return sees(&coffee_is_hidden, of, user, host, topic);
+    return sees(&coffee_is_hidden, of, user, roles, host, topic);
 }
 
 /* A pattern is matched once per user, regardless of the order of the

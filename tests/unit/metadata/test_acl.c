@@ -440,13 +440,18 @@ END_TEST
 START_TEST(test_super_users)
 {
     const char *users = "User:admin; User:CN=a b,O=x ;Group:eve;User:";
-    ck_assert(authorizer_is_super(users, WIRE_STR("admin")));
-    ck_assert(authorizer_is_super(users, WIRE_STR("CN=a b,O=x")));
-    ck_assert(authorizer_is_super(users, WIRE_STR("")));
-    ck_assert(!authorizer_is_super(users, WIRE_STR("eve")));
-    ck_assert(!authorizer_is_super(users, WIRE_STR("adm")));
-    ck_assert(!authorizer_is_super(users, WIRE_STR("admin2")));
-    ck_assert(!authorizer_is_super("", WIRE_STR("")));
+    ck_assert(
+        authorizer_is_super(users, WIRE_STR("admin"), (struct name_list){0}));
+    ck_assert(authorizer_is_super(users, WIRE_STR("CN=a b,O=x"),
+                                  (struct name_list){0}));
+    ck_assert(authorizer_is_super(users, WIRE_STR(""), (struct name_list){0}));
+    ck_assert(
+        !authorizer_is_super(users, WIRE_STR("eve"), (struct name_list){0}));
+    ck_assert(
+        !authorizer_is_super(users, WIRE_STR("adm"), (struct name_list){0}));
+    ck_assert(
+        !authorizer_is_super(users, WIRE_STR("admin2"), (struct name_list){0}));
+    ck_assert(!authorizer_is_super("", WIRE_STR(""), (struct name_list){0}));
 }
 END_TEST
 
@@ -486,7 +491,7 @@ START_TEST(test_filters)
     struct acl_filter f = {ACL_RESOURCE_ANY,  ACL_PATTERN_ANY,
                            ACL_OPERATION_ANY, ACL_PERMISSION_ANY,
                            WIRE_NULL_STR,     WIRE_NULL_STR,
-                           WIRE_NULL_STR};
+                           WIRE_NULL_STR,     false};
     set(lines);
     ck_assert_int_eq(taken(f), 5);
     f.resource = ACL_TOPIC;

@@ -65,8 +65,9 @@ static bool can_apply(const struct trial *t, const struct acls *acls,
         q.operation = needed[i];
         allowed = acls_decide(acls, &q).allowed;
     }
-    return allowed || (t->settings.super_users != NULL &&
-                       authorizer_is_super(t->settings.super_users, q.user));
+    return allowed ||
+           (t->settings.super_users != NULL &&
+            authorizer_is_super(t->settings.super_users, q.user, q.roles));
 }
 
 static void try_identity(struct trial *t, const char *user, const char *network)

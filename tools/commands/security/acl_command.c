@@ -641,7 +641,7 @@ static int decide(const struct cli *cli, const struct acl *acl,
         const struct acl_decision d =
             decide_as_brokers(&acls, whole, &of_cluster);
         bool super = settings.super_users != NULL &&
-                     authorizer_is_super(settings.super_users, q.user);
+                     authorizer_is_super(settings.super_users, q.user, q.roles);
         json_t *because = why(&d, super, of_cluster);
         print_decision(cli, super || d.allowed, because);
         json_decref(because);
