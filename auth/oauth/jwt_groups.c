@@ -7,19 +7,27 @@
 static const char malformed[] =
     "the token's groups claim is not a string or a list of strings";
 
-/* Returns false if the path leads through a value that is not an object. */
-static bool find(const json_t *object, const char *path, const json_t **value)
+/* A member's name may itself contain dots, as Keycloak's client ids do, so the
+ * longest name that matches is taken at each step. Returns false if the path
+ * leads through a value that is not an object. */
+static bool find(const json_t *claims, const char *path, const json_t **value)
 {
-    const char *dot;
-    while ((*value = json_object_get(object, path)) == NULL &&
-           (dot = strchr(path, '.')) != NULL) {
-        object = json_object_getn(object, path, (size_t)(dot - path));
-        if (!json_is_object(object)) {
-            return object == NULL || json_is_null(object);
+    for (*value = claims; json_is_object(*value);) {
+        const json_t *object = *value;
+        size_t n = strlen(path);
+        while ((*value = json_object_getn(object, path, n)) == NULL) {
+            const char *dot = memrchr(path, '.', n);
+            if (dot == NULL) {
+                return true;
+            }
+            n = (size_t)(dot - path);
         }
-        path = dot + 1;
+        if (path[n] == '\0') {
+            return true;
+        }
+        path += n + 1;
     }
-    return true;
+    return json_is_null(*value);
 }
 
 /* Entra ID replaces more than 200 groups with a reference to them (OpenID

@@ -6,6 +6,8 @@ or differs in a way that access_differences.json explains.
   access_table.py [--build DIR]             against a broker of ours
   access_table.py --peer kafka [--write]    against Kafka: checks that it still
                                             answers what is kept, or keeps it
+  access_table.py --roles                   the same answers when each user's ACLs belong to
+                                            a role, which has a group of its token as a member
   access_table.py --show [--only API,...]   prints what we answer
 The last line is "N passed, M failed"; the status is 0 when all passed."""
 
@@ -18,12 +20,13 @@ import uuid
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "harness"))
 
 import messages
-from access_cases import CASES, OWN_CASES, USERS
+from access_cases import CASES, OWN_CASES, USERS, right
 from bad_requests import first_code, wait
 from harness import Failed, Report, expect, free_ports
 from kafka_peer import KafkaPeer
 from launcher import Cluster
 from rosters import KAFKA_SETTINGS
+from tokens import Issuer
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 EXPECTED = os.path.join(HERE, "access_expected.json")
@@ -97,6 +100,18 @@ class Ours(Cluster):
         )
 
 
+class OursWithTokens(Ours):
+    def __init__(self, build, port):
+        super().__init__(build, port)
+        self.issuer = Issuer(self.data)
+        self.issuer.publish(keys := os.path.join(self.data, "keys.json"))
+        self.defines += [
+            "sasl.enabled.mechanisms=PLAIN,OAUTHBEARER",
+            f"sasl.oauthbearer.jwks.endpoint.url=file://{keys}",
+            "sasl.oauthbearer.groups.claim.name=groups",
+        ]
+
+
 # ---- what an answer says ----------------------------------------------------
 def told(value):
     """Error codes and operations with what they are about, as text."""
@@ -127,14 +142,20 @@ class Table:
         self.ids = {"nothing": uuid.UUID(int=99)}
         self.answers = {}
 
+    def login(self, user):
+        return "PLAIN", f"\0{user}\0{user}"
+
+    def acls_of(self, user):
+        return [dict(one, principal="User:" + user) for one in USERS[user]]
+
     def connect(self, user):
         """As ANONYMOUS, who may do everything, without one."""
         port = self.broker.port if user is None else self.broker.known
         c = messages.Connection("127.0.0.1", port, self.apis)
         if user is not None:
-            expect(c.ask("sasl_handshake", 1, {"mechanism": "PLAIN"})["error_code"] == 0, user)
-            token = ("\0%s\0%s" % (user, user)).encode()
-            done = c.ask("sasl_authenticate", 2, {"auth_bytes": token})
+            mechanism, message = self.login(user)
+            expect(c.ask("sasl_handshake", 1, {"mechanism": mechanism})["error_code"] == 0, user)
+            done = c.ask("sasl_authenticate", 2, {"auth_bytes": message.encode()})
             expect(done["error_code"] == 0, repr(done))
         return c
 
@@ -176,7 +197,7 @@ class Table:
         self.grant()
 
     def grant(self):
-        acls = [dict(one, principal="User:" + u) for u, rights in USERS.items() for one in rights]
+        acls = [acl for user in USERS for acl in self.acls_of(user)]
         done = self.ask("create_acls", 3, {"creations": acls})
         expect(all(r["error_code"] == 0 for r in done["results"]), repr(done)[:600])
         last = acls[-1]["principal"]
@@ -227,6 +248,21 @@ class Table:
                 for call in before:
                     self.done(*call)
                 answers.setdefault(self.judged(name, version, values, user), []).append(user)
+
+
+class RolesTable(Table):
+    def run(self, only):
+        """Leaves out the SASL requests, because a session with a token may reauthenticate."""
+        names = only or [case[0] for case in CASES + OWN_CASES]
+        super().run([name for name in names if not name.startswith("sasl_")])
+
+    def login(self, user):
+        token = self.broker.issuer.token(user, seconds=3600, groups=["other", "g-" + user])
+        return "OAUTHBEARER", f"n,,\1auth=Bearer {token}\1\1"
+
+    def acls_of(self, user):
+        membership = dict(right("u", "all", "Role:r-" + user), principal="Group:g-" + user)
+        return [*(dict(one, principal="Role:r-" + user) for one in USERS[user]), membership]
 
 
 # ---- the kept file ----------------------------------------------------------
@@ -297,7 +333,7 @@ def is_complete(apis):
 
 
 def run(report, broker, options):
-    table = Table(broker)
+    table = (RolesTable if options.roles else Table)(broker)
     if not report.check("what the table needs", table.prepare):
         return
     table.run(options.only.split(",") if options.only else None)
@@ -322,6 +358,7 @@ def arguments(given=None):
     p.add_argument("--port", type=int, default=28192)
     p.add_argument("--write", action="store_true")
     p.add_argument("--only", help="APIs, with commas")
+    p.add_argument("--roles", action="store_true")
     p.add_argument("--show", action="store_true")
     return p.parse_args(given)
 
@@ -330,7 +367,8 @@ def main():
     options = arguments()
     report = Report()
     report.suite("access")
-    broker = (Kafka if options.peer == "kafka" else Ours)(options.build, options.port)
+    ours = OursWithTokens if options.roles else Ours
+    broker = (Kafka if options.peer == "kafka" else ours)(options.build, options.port)
     broker.start()
     try:
         run(report, broker, options)

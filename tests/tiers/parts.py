@@ -159,6 +159,8 @@ PARTS = [
     suite("bad-requests", TEST, "invalid requests of every API get Kafka's error codes"),
     Part("acl-table", CI, CLUSTER, "every API allows and denies the same users as Kafka",
          "{python} tests/protocol/access_table.py --build {build} --port {port}"),
+    Part("acl-table-roles", ALL, CLUSTER, "the same when the users' ACLs belong to roles",
+         "{python} tests/protocol/access_table.py --roles --build {build} --port {port}"),
     Part("rehearsal", CI, CLUSTER, "restarts, moves and a new disk cause no error in a client",
          REHEARSAL + " --short", root=True),
     Part("chaos-txn", CI, CLUSTER, "faults under a transactional workload",

@@ -206,6 +206,63 @@ START_TEST(test_expected)
 }
 END_TEST
 
+/* The groups of a token with these further claims, with "|" after each, or the
+ * reason for its rejection. */
+static const char *groups_of(const char *claim, const char *more)
+{
+    static char name[64], text[512];
+    snprintf(name, sizeof name, "%s", claim);
+    rules.groups_claim = name[0] == '\0' ? NULL : name;
+    snprintf(text, sizeof text, "{\"sub\":\"a\",%s," TIMES "}", more);
+    const char *why = says(NULL, text);
+    for (size_t i = 0; i < token.groups.size; i++) {
+        text[i] =
+            (char)(token.groups.data[i] == 0 ? '|' : token.groups.data[i]);
+    }
+    text[token.groups.size] = '\0';
+    ck_assert(why[0] == '\0' || token.groups.data == NULL);
+    buffer_free(&token.groups);
+    return why[0] == '\0' ? text : why;
+}
+
+START_TEST(test_groups)
+{
+    static const struct {
+        const char *claim, *more, *groups;
+    } accepted[] =
+        {{"groups", "\"groups\":[\"a b\",\"\",\"/c/d\"]", "a b|/c/d|"},
+         {"groups", "\"groups\":\"a b\"", "a b|"},
+         {"groups", "\"groups\":null", ""},
+         {"groups", "\"roles\":[\"a\"]", ""},
+         {"", "\"groups\":[1],\"_claim_names\":{\"groups\":\"s\"}", ""},
+         {"roles", "\"roles\":[\"a\"],\"_claim_names\":{\"groups\":\"s\"}",
+          "a|"},
+         {"realm.roles", "\"realm\":{\"roles\":[\"a\"]}", "a|"},
+         {"realm.roles", "\"other\":{}", ""},
+         {"https://x.example/g", "\"https://x.example/g\":[\"a\"]", "a|"},
+         {"access.my.app.roles", "\"access\":{\"my.app\":{\"roles\":[\"a\"]}}",
+          "a|"}},
+      rejected[] = {
+          {"groups", "\"groups\":[\"a\",1]", "not a string"},
+          {"groups", "\"groups\":{\"a\":true}", "not a string"},
+          {"realm.roles", "\"realm\":[\"a\"]", "not a string"},
+          {"groups", "\"groups\":[\"a\\u0000b\"]", "not a valid JSON"},
+          {"groups", "\"_claim_names\":{\"groups\":\"s\"}", "left the groups"},
+          {"realm.roles", "\"_claim_names\":{\"realm\":\"s\"}",
+           "left the groups"},
+          {"groups", "\"hasgroups\":true", "left the groups"}};
+    for (size_t i = 0; i < sizeof accepted / sizeof *accepted; i++) {
+        const char *got = groups_of(accepted[i].claim, accepted[i].more);
+        ck_assert_str_eq(got, accepted[i].groups);
+    }
+    for (size_t i = 0; i < sizeof rejected / sizeof *rejected; i++) {
+        const char *got = groups_of(rejected[i].claim, rejected[i].more);
+        ck_assert_msg(strstr(got, rejected[i].groups) != NULL, "%zu: %s", i,
+                      got);
+    }
+}
+END_TEST
+
 /* Rejects tokens while there are no keys, and rejects malformed tokens. */
 START_TEST(test_no_tokens)
 {
@@ -342,6 +399,7 @@ int main(void)
     tcase_add_test(t, test_headers);
     tcase_add_test(t, test_claims);
     tcase_add_test(t, test_expected);
+    tcase_add_test(t, test_groups);
     tcase_add_test(t, test_no_tokens);
     tcase_add_test(t, test_keys__that_are_none);
     tcase_add_test(t, test_message);

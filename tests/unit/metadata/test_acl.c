@@ -228,9 +228,12 @@ END_TEST
 
 static bool bob_reads(const char *topic, bool allow_without)
 {
-    const struct acl_question q = {WIRE_STR("bob"),    "::1",
-                                   ACL_READ,           ACL_TOPIC,
-                                   wire_str_of(topic), allow_without};
+    const struct acl_question q = {.user = WIRE_STR("bob"),
+                                   .host = "::1",
+                                   .operation = ACL_READ,
+                                   .resource = ACL_TOPIC,
+                                   .name = wire_str_of(topic),
+                                   .allow_without = allow_without};
     return acls_decide(&acls, &q).allowed;
 }
 

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "metadata/security/roles.h"
 #include "net/front.h"
 #include "net/limits.h"
 #include "net/route/envelope.h"
@@ -11,6 +12,7 @@
 #include "raft/limits.h"
 #include "raft/peer/transport.h"
 #include "schema/apis.h"
+#include "schema/create_acls.h"
 #include "schema/fetch.h"
 #include "tests/unit/support/unit_broker.h"
 
@@ -19,19 +21,20 @@
 
 static struct sim *sim;
 static struct unit_broker units[BROKERS];
+static const char *more_properties = "";
 
 /* `last`: the feature levels of the last broker, or NULL. */
 static void begin(const struct levels *last)
 {
-    static char properties[BROKERS][256];
+    static char properties[BROKERS][512];
     sim = sim_new(1);
     for (int i = 0; i < BROKERS; i++) {
         char name[8];
         snprintf(name, sizeof name, "b%d", i);
         snprintf(properties[i], sizeof properties[i],
                  "node.id=%d\nlisteners=PLAINTEXT://b%d:9092\nlog.dirs=/data\n"
-                 "peer.listener=b%d:9093\nseeds=b0:9093,b1:9093,b2:9093\n",
-                 i + 1, i, i);
+                 "peer.listener=b%d:9093\nseeds=b0:9093,b1:9093,b2:9093\n%s",
+                 i + 1, i, i, more_properties);
         units[i] =
             (struct unit_broker){.properties = properties[i],
                                  .levels = i == BROKERS - 1 ? last : NULL};
@@ -48,6 +51,7 @@ static void begin(const struct levels *last)
 static void teardown(void)
 {
     sim_free(sim);
+    more_properties = "";
 }
 
 static uint64_t request_memory(int unit)
@@ -59,11 +63,13 @@ static uint64_t request_memory(int unit)
 struct reader {
     struct route_session *session;
     struct route_call call;
+    const char *user;
+    struct name_list groups;
     node_id broker; /* 0: route to the partition leaders */
     int32_t wait_ms;
     bool done;
     enum err status;
-    int n_served;
+    int n_served, n_denied;
 };
 
 static void on_fetched(struct route_call *call, struct route_response *response)
@@ -72,11 +78,15 @@ static void on_fetched(struct route_call *call, struct route_response *response)
     const struct fetch_response *body = response->body;
     r->done = true;
     r->status = response->status;
-    r->n_served = 0;
+    r->n_served = r->n_denied = 0;
     for (int i = 0; body != NULL && i < BROKERS; i++) {
         ck_assert_int_eq(body->responses->n_partitions, BROKERS);
         int16_t error = body->responses->partitions[i].error_code;
-        ck_assert(error == KAFKA_NONE || error == KAFKA_NOT_LEADER_OR_FOLLOWER);
+        bool denied =
+            r->user != NULL && error == KAFKA_TOPIC_AUTHORIZATION_FAILED;
+        ck_assert(error == KAFKA_NONE ||
+                  error == KAFKA_NOT_LEADER_OR_FOLLOWER || denied);
+        r->n_denied += denied;
         r->n_served += error == KAFKA_NONE;
     }
 }
@@ -84,7 +94,8 @@ static void on_fetched(struct route_call *call, struct route_response *response)
 static void call_fetch(struct env *env, void *arg)
 {
     struct reader *r = arg;
-    struct route_identity identity = {.host = "192.0.2.7"};
+    struct route_identity identity = {
+        .principal = r->user, .groups = r->groups, .host = "192.0.2.7"};
     struct fetch_request_partition parts[BROKERS] = {
         {.partition = 0}, {.partition = 1}, {.partition = 2}};
     struct fetch_request_topic topic = {
@@ -138,6 +149,68 @@ START_TEST(test_forgotten_channel__starts_again_unnoticed)
     sim_run_for(sim, SIM_MS * 2 * LIMIT_ROUTE_IDLE_MS);
     fetch(&r);
     expect(&r, ERR_OK, BROKERS);
+}
+END_TEST
+
+static void on_acl_created(struct route_call *call,
+                           struct route_response *response)
+{
+    const struct create_acls_response *body = response->body;
+    ck_assert_int_eq(body->results[0].error_code, KAFKA_NONE);
+    route_session_close(call->arg);
+}
+
+static void call_create_acl(struct env *env, void *creation)
+{
+    static struct route_call call;
+    const struct route_identity admin = {.host = "192.0.2.1"};
+    const struct create_acls_request request = {.creations = creation,
+                                                .n_creations = 1};
+    (void)env;
+    call = (struct route_call){
+        .api_key = API_CREATE_ACLS,
+        .version = 3,
+        .done = on_acl_created,
+        .arg = route_session_open(broker_shard(units[0].broker, 0), &admin)};
+    route_submit(call.arg, &call, &request);
+}
+
+static void create_acl(enum acl_permission permission, const char *principal,
+                       const char *name)
+{
+    struct create_acls_request_creation creation = {
+        .resource_type =
+            principal_name(name, PRINCIPAL_ROLE) != NULL ? ACL_USER : ACL_TOPIC,
+        .resource_name = wire_str_of(name),
+        .resource_pattern_type = ACL_LITERAL,
+        .principal = wire_str_of(principal),
+        .host = WIRE_STR("*"),
+        .operation = ACL_ALL,
+        .permission_type = (int8_t)permission};
+    sim_node_call(units[0].node, 0, call_create_acl, &creation);
+    sim_run_for(sim, SIM_S);
+}
+
+/* The groups are sent once per channel, and resolved by the leader. */
+START_TEST(test_groups__reach_every_leader_after_a_channel_starts_again)
+{
+    struct reader r = {.user = "bob",
+                       .groups = {"dev\0ext", sizeof "dev\0ext"}};
+    more_properties =
+        "authorizer.class.name=org.apache.kafka.metadata.authorizer."
+        "StandardAuthorizer\nsuper.users=User:ANONYMOUS\n";
+    begin(NULL);
+    create_acl(ACL_ALLOW, "Role:readers", "t");
+    create_acl(ACL_DENY, "Role:guests", "t");
+    create_acl(ACL_ALLOW, "Group:dev", "Role:readers");
+    for (unsigned i = 0; i < 4; i++) {
+        fetch(&r);
+        expect(&r, ERR_OK, BROKERS);
+        sim_run_for(sim, i % 2 * SIM_MS * 2 * LIMIT_ROUTE_IDLE_MS);
+    }
+    create_acl(ACL_ALLOW, "Group:ext", "Role:guests");
+    fetch(&r);
+    ck_assert_int_eq(r.n_denied, BROKERS);
 }
 END_TEST
 
@@ -230,7 +303,8 @@ static void call_malformed(struct env *env, void *statuses)
     (void)env;
     for (size_t i = 0; i < sizeof calls / sizeof *calls; i++) {
         struct envelope e = {.connection = 1000 + i,
-                             .client = {.listener = "A"}};
+                             .has_groups = i % 2,
+                             .client = {.listener = "A", .groups = {"g", 2}}};
         struct wire_writer w = {0};
         envelope_write(&w, &e);
         envelope_begin_request(&w, codec_api_find(API_API_VERSIONS), 0,
@@ -265,6 +339,8 @@ int main(void)
     tcase_set_timeout(tc, 120);
     tcase_add_checked_fixture(tc, NULL, teardown);
     tcase_add_test(tc, test_forgotten_channel__starts_again_unnoticed);
+    tcase_add_test(
+        tc, test_groups__reach_every_leader_after_a_channel_starts_again);
     tcase_add_test(tc, test_named_broker__responds_alone_or_is_unreachable);
     tcase_add_test(
         tc, test_many_long_polls__block_nothing_and_end_with_their_clients);
