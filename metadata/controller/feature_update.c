@@ -6,7 +6,6 @@
 #include "base/assert.h"
 #include "metadata/controller/decide.h"
 #include "metadata/image/record.h"
-#include "metadata/security/roles.h"
 
 /* ---- the feature level --------------------------------------------------- */
 /* Whether `broker` prevents raising the cluster to `level`. If so, `why` gets
@@ -43,7 +42,7 @@ static bool has_stored_membership(const struct image *image, unsigned level,
     }
     snprintf(why, size,
              "%d ACL(s) would become role memberships; first delete the ACL of "
-             "%.40s on the user " PRINCIPAL_ROLE "%.30s",
+             "%.40s on the user Role:%.30s",
              all->n, all->list[0].member, all->list[0].role);
     return true;
 }

@@ -123,7 +123,9 @@ class RolesCluster(GatewayCluster):
 
     def listed(self, node=1, version=3, **what):
         response = WireClient(self, node).request("describe_acls", version, **matching(**what))
-        return [(r["resource_name"], a["principal"]) for r in response["resources"] for a in r["acls"]]
+        return [
+            (r["resource_name"], a["principal"]) for r in response["resources"] for a in r["acls"]
+        ]
 
     def wait_until_applied(self, holds, **what):
         """Connections go to the shards in turn, so two in a row see both shards."""
@@ -133,7 +135,9 @@ class RolesCluster(GatewayCluster):
     def create_acls(self, *acls):
         results = WireClient(self).request("create_acls", 3, creations=acls)["results"]
         assert [r["error_code"] for r in results] == [0] * len(acls), results
-        self.wait_until_applied(bool, principal=acls[-1]["principal"], name=acls[-1]["resource_name"])
+        self.wait_until_applied(
+            bool, principal=acls[-1]["principal"], name=acls[-1]["resource_name"]
+        )
 
     def remove_member(self, role, principal):
         what = {"principal": principal, "name": f"Role:{role}"}

@@ -179,7 +179,9 @@ def test_a_pattern_matches_the_topics_that_the_roles_allow(cluster):
 def test_a_delegation_token_has_only_the_roles_that_name_its_owner(cluster):
     def delegate(user, *groups):
         request = {"renewers": [], "max_lifetime_ms": -1}
-        return cluster.direct(cluster.token(user, *groups)).ask("create_delegation_token", 2, request)
+        return cluster.direct(cluster.token(user, *groups)).ask(
+            "create_delegation_token", 2, request
+        )
 
     def topics_seen_with(token):
         admin = ck.Producer({
@@ -287,7 +289,9 @@ def java_settings(cluster, token, folder, monkeypatch):
 
 
 @pytest.mark.slow
-def test_clients_get_access_from_groups_while_a_broker_is_killed(build, port, tmp_path, monkeypatch):
+def test_clients_get_access_from_groups_while_a_broker_is_killed(
+    build, port, tmp_path, monkeypatch
+):
     with RolesCluster(build, port) as cluster:
         create(cluster, "orders")
         cluster.create_acls(
