@@ -40,6 +40,7 @@
 #include "tools/commands/profile/profile_command.h"
 #include "tools/commands/records/produce.h"
 #include "tools/commands/security/quota_command.h"
+#include "tools/commands/security/role_command.h"
 #include "tools/commands/partition/force_recover.h"
 #include "tools/commands/schema/schema_command.h"
 #include "tools/server/server.h"
@@ -283,7 +284,18 @@ static const struct command commands[] = {
      NULL, acl_list_options, acl_list_run},
     {"acl test", "USER OPERATION RESOURCE", 3,
      "Explain whether an operation is allowed.",
-     acl_test_more, acl_options, acl_test_run},
+     acl_test_more, acl_test_options, acl_test_run},
+    {"role add", "ROLE MEMBER...", CLI_SOME, "Add users or groups to a role.",
+     role_add_more, role_member_options, role_add_run},
+    {"role remove", "ROLE MEMBER...", CLI_SOME,
+     "Remove users or groups from a role.",
+     role_remove_more, role_member_options, role_remove_run},
+    {"role list", "", 0, "List the roles and their members.",
+     NULL, read_options, role_list_run},
+    {"role describe", "ROLE", 1, "Show a role's members and ACLs.",
+     NULL, read_options, role_describe_run},
+    {"role delete", "ROLE", 1, "Delete a role's members and ACLs.",
+     role_delete_more, confirm_options, role_delete_run},
     {"profile create", "NAME", 1, "Save a cluster's connection settings.",
      profile_create_more, profile_create_options, profile_create_run},
     {"profile use", "NAME", 1, "Choose the current profile.",

@@ -49,7 +49,9 @@ static void add_item(struct acls *a, enum part part, const char *item)
 static void add_value(struct acls *a, enum part part, const char *value)
 {
     if (part == ALLOWED || part == DENIED) { /* a name may have commas */
-        add_item(a, part, value + (strncmp(value, "User:", 5) == 0 ? 5 : 0));
+        bool plain = strncmp(value, "User:", 5) == 0 &&
+                     strncmp(value + 5, "Role:", 5) != 0;
+        add_item(a, part, value + (plain ? 5 : 0));
         return;
     }
     for (char *rest = arena_strdup(&a->arena, value); rest != NULL;) {

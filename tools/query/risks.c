@@ -244,6 +244,21 @@ struct preview_changes_request_change *risks_add(
     return change_at(p, count(p) - 1);
 }
 
+void risks_add_acl(struct risk_preview *p, enum preview_operation operation,
+                   const struct acl *acl)
+{
+    const struct preview_changes_request_acl copy = {
+        .resource_type = (int8_t)acl->resource,
+        .resource_name = wire_str_of(acl->name),
+        .resource_pattern_type = (int8_t)acl->pattern,
+        .principal = wire_str_of(acl->principal),
+        .host = wire_str_of(acl->host),
+        .operation = (int8_t)acl->operation,
+        .permission_type = (int8_t)acl->permission};
+    risks_add(p, operation, "")->acl =
+        arena_copy(&p->arena, &copy, sizeof copy);
+}
+
 void risks_limit(struct risk_preview *p,
                  struct preview_changes_request_change *change,
                  const rd_kafka_topic_partition_list_t *list)

@@ -21,6 +21,9 @@ struct risk_preview {
 /* The change is valid until the next one is added. It does not copy `name`. */
 struct preview_changes_request_change *risks_add(
     struct risk_preview *p, enum preview_operation operation, const char *name);
+/* Adds PREVIEW_ADD_ACL or PREVIEW_REMOVE_ACL. It does not copy the strings. */
+void risks_add_acl(struct risk_preview *p, enum preview_operation operation,
+                   const struct acl *acl);
 /* Limits the change to the offsets below those in the list. It affects all
  * offsets of a partition that has an error. */
 void risks_limit(struct risk_preview *p,

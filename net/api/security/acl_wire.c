@@ -51,6 +51,18 @@ struct create_acls_request_creation acl_to_wire(const struct acl *acl)
         .permission_type = (int8_t)acl->permission};
 }
 
+struct delete_acls_request_filter acl_exact_filter(const struct acl *acl)
+{
+    return (struct delete_acls_request_filter){
+        .resource_type_filter = (int8_t)acl->resource,
+        .resource_name_filter = wire_str_of(acl->name),
+        .pattern_type_filter = (int8_t)acl->pattern,
+        .principal_filter = wire_str_of(acl->principal),
+        .host_filter = wire_str_of(acl->host),
+        .operation = (int8_t)acl->operation,
+        .permission_type = (int8_t)acl->permission};
+}
+
 struct describe_acls_request acl_describe_request(const char *principal)
 {
     return (struct describe_acls_request){

@@ -1,6 +1,5 @@
 #include "tools/commands/apply/preview.h"
 
-#include "net/api/security/acl_wire.h"
 #include "tools/client/request.h"
 #include "tools/query/risks.h"
 
@@ -19,22 +18,6 @@ static const struct {
 };
 #define N_PREVIEWED (sizeof previewed / sizeof *previewed)
 
-static void add_acl(struct risk_preview *p, enum preview_operation operation,
-                    const struct acl *acl)
-{
-    const struct create_acls_request_creation c = acl_to_wire(acl);
-    const struct preview_changes_request_acl copy = {
-        .resource_type = c.resource_type,
-        .resource_name = c.resource_name,
-        .resource_pattern_type = c.resource_pattern_type,
-        .principal = c.principal,
-        .host = c.host,
-        .operation = c.operation,
-        .permission_type = c.permission_type};
-    risks_add(p, operation, "")->acl =
-        arena_copy(&p->arena, &copy, sizeof copy);
-}
-
 /* Of the steps for users, only a deletion has a preview. */
 static bool has_preview(const struct diff_step *step)
 {
@@ -46,7 +29,7 @@ static void add_change(struct risk_preview *p, enum preview_operation operation,
 {
     const struct spec_item *item = step->item;
     if (item->kind == SPEC_ACL) {
-        add_acl(p, operation, &item->acl);
+        risks_add_acl(p, operation, &item->acl);
         return;
     }
     struct preview_changes_request_change *c =

@@ -11,6 +11,7 @@
 #include "base/kafka_error.h"
 #include "base/mem.h"
 #include "metadata/security/acl_input.h"
+#include "metadata/security/roles.h"
 #include "net/api/authorizer.h"
 #include "net/api/security/acl_wire.h"
 #include "schema/create_acls.h"
@@ -20,11 +21,11 @@
 #include "tools/client/metadata.h"
 #include "tools/client/request.h"
 #include "tools/cli/output.h"
+#include "tools/cli/row.h"
 #include "tools/query/configs.h"
 #include "tools/query/permissions.h"
 #include "tools/query/risks.h"
-
-#define VERSION 3
+#include "tools/query/role_support.h"
 
 #define FROM_OPTION                                                            \
     {                                                                          \
@@ -42,27 +43,38 @@ const struct cli_option acl_remove_options[] = {
     {0}};
 const struct cli_option acl_list_options[] = {
     CLI_CLIENT_OPTIONS,
-    {"user", 0, "NAME", "only ACLs of this user"},
+    {"user", 0, "NAME", "only ACLs of this user, or of Role:NAME"},
+    CLI_OUTPUT_OPTION,
+    CLI_WAIT_OPTION,
+    {0}};
+const struct cli_option acl_test_options[] = {
+    CLI_CLIENT_OPTIONS,
+    FROM_OPTION,
+    {"group", 0, "NAME", "a group in the user's OAuth token (repeatable)"},
     CLI_OUTPUT_OPTION,
     CLI_WAIT_OPTION,
     {0}};
 #define WORDS                                                                  \
-    "USER is a name, or '*' for everyone. OPERATION is read, write, create,\n" \
-    "delete, alter, describe, describe-configs, alter-configs,\n"              \
-    "cluster-action, idempotent-write or all; Kafka's spellings, such as\n"    \
-    "DescribeConfigs, work too. RESOURCE is topic:NAME, group:NAME,\n"         \
-    "transactional-id:NAME or cluster. A NAME that ends with * is a prefix.\n"
+    "USER is a name, Role:NAME for a role's members, or '*' for everyone.\n" \
+    "OPERATION is read, write, create, delete, alter, describe,\n" \
+    "describe-configs, alter-configs, cluster-action, idempotent-write or all;\n" \
+    "Kafka's spellings, such as DescribeConfigs, work too.\n" \
+    "RESOURCE is topic:NAME, group:NAME, transactional-id:NAME or cluster.\n" \
+    "A NAME that ends with * is a prefix.\n"
 const char acl_more[] = WORDS
     "A deny overrides any allow. If `acl list` shows two deny ACLs alike,\n"
     "`acl remove` removes only the one that has a warning.\n"
     "Examples:\n"
     "  flotilla acl allow alice write topic:orders\n"
     "  flotilla acl allow alice read 'group:shop-*' --from 10.0.0.0/8\n"
+    "  flotilla acl allow Role:billing read 'topic:billing.*'\n"
     "  flotilla acl remove alice write topic:orders\n";
 const char acl_test_more[] = WORDS
     "The exit status is 0 if the operation is allowed, and 1 if not.\n"
-    "Example:\n"
-    "  flotilla acl test alice write topic:orders --from 10.1.2.3\n";
+    "If a role decides, the result names it and the user's membership.\n"
+    "Examples:\n"
+    "  flotilla acl test alice write topic:orders --from 10.1.2.3\n"
+    "  flotilla acl test alice read topic:billing.eu --group Finance\n";
 
 /* ---- arguments ----------------------------------------------------------- */
 /* Whether `text` spells `word`. Also accepts Kafka's spellings, such as
@@ -144,7 +156,7 @@ static struct acl read_acl(const struct cli *cli, struct arena *arena)
 static bool call(const struct cli *cli, int16_t api, const void *request,
                  struct arena *answer, void *response, int *status)
 {
-    return admin_call(cli, api, VERSION,
+    return admin_call(cli, api, ACL_API_VERSION,
                       api == API_DESCRIBE_ACLS ? "The ACLs could not be listed"
                                                : "The ACLs were not changed",
                       request, answer, response, status);
@@ -163,7 +175,7 @@ static int print_rejection(const struct cli *cli, int16_t code,
 }
 
 /* ---- output -------------------------------------------------------------- */
-static json_t *row_of(const struct acl *acl)
+json_t *acl_row(const struct acl *acl)
 {
     struct arena arena = {0};
     const char *resource = acl_word(acl_resources, acl->resource);
@@ -187,7 +199,7 @@ static json_t *row_of(const struct acl *acl)
     return row;
 }
 
-static void print_rows(const struct cli *cli, json_t *rows)
+void acl_print_rows(const struct cli *cli, json_t *rows)
 {
     bool warns = false;
     for (size_t i = 0; i < json_array_size(rows); i++) {
@@ -206,6 +218,18 @@ static void print_rows(const struct cli *cli, json_t *rows)
 }
 
 /* ---- allow, deny --------------------------------------------------------- */
+static int warn_without_roles(const struct cli *cli, const struct acl *acl)
+{
+    const char *why_not = NULL;
+    int status = principal_name(acl->principal, PRINCIPAL_ROLE) != NULL
+                     ? role_support_query(cli, &why_not)
+                     : EXIT_DONE;
+    return status != EXIT_DONE || why_not == NULL
+               ? status
+               : cli_fail(cli, EXIT_DONE,
+                          "Warning: The ACL applies to nobody. %s", why_not);
+}
+
 static int add(struct cli *cli, enum acl_permission permission)
 {
     struct arena arena = {0};
@@ -215,14 +239,14 @@ static int add(struct cli *cli, enum acl_permission permission)
     struct create_acls_request request = {.creations = &creation,
                                           .n_creations = 1};
     struct create_acls_response response;
-    int status;
+    int status = warn_without_roles(cli, &acl);
     const char *warning = acl_warning(&acl, &arena);
     if (warning != NULL) {
         cli_fail(cli, EXIT_DONE,
                  "%s Use `flotilla acl test` to check the user's permissions.",
                  warning);
     }
-    if (call(cli, API_CREATE_ACLS, &request, NULL, &response, &status)) {
+    if (status == EXIT_DONE && call(cli, API_CREATE_ACLS, &request, NULL, &response, &status)) {
         if (response.n_results != 1) {
             status = cli_fail(cli, EXIT_FAILED,
                               "The broker's CreateAcls response is incomplete. "
@@ -232,8 +256,8 @@ static int add(struct cli *cli, enum acl_permission permission)
                                      response.results[0].error_message);
         } else {
             json_t *rows = json_array();
-            json_array_append_new(rows, row_of(&acl));
-            print_rows(cli, rows);
+            json_array_append_new(rows, acl_row(&acl));
+            acl_print_rows(cli, rows);
             json_decref(rows);
         }
     }
@@ -283,7 +307,7 @@ static void note_removed(struct removal *x,
             x->status =
                 print_rejection(x->cli, m->error_code, m->error_message);
         } else {
-            json_t *row = row_of(&acl),
+            json_t *row = acl_row(&acl),
                    *risks =
                        risks_of_change(&x->preview, acl.permission == ACL_DENY);
             risks_warn(x->cli, risks);
@@ -401,13 +425,21 @@ int acl_remove_run(struct cli *cli)
     bool other_principal = strchr(typed.principal, ':') != NULL &&
                            strcmp(typed.principal, meant.principal) != 0;
     bool other_name = typed.pattern != meant.pattern;
+    typed.permission = ACL_ALLOW;
+    struct acl literal = typed;
+    literal.principal = meant.principal;
+    if (acl_is_membership(&typed) || acl_is_membership(&literal)) {
+        cli_usage(cli,
+                  "This is the membership of a role. Remove it with `flotilla "
+                  "role remove`.");
+    }
     for (int i = other_principal; i >= 0; i--) {
         for (int k = other_name; k >= 0 && x.status == EXIT_DONE; k--) {
             remove_acl(&x, forms[i]->principal, forms[k]);
         }
     }
     if (json_array_size(x.rows) > 0) {
-        print_rows(cli, x.rows);
+        acl_print_rows(cli, x.rows);
         if (cli_has(cli, "dry-run")) {
             cli_fail(cli, EXIT_DONE, "Nothing was removed (--dry-run).");
         }
@@ -423,17 +455,39 @@ int acl_remove_run(struct cli *cli)
 
 /* ---- list ---------------------------------------------------------------- */
 static bool describe_all(const struct cli *cli, const char *principal,
-                         struct arena *answer,
                          struct describe_acls_response *response, int *status)
 {
     const struct describe_acls_request request =
         acl_describe_request(principal);
-    return call(cli, API_DESCRIBE_ACLS, &request, answer, response, status);
+    return call(cli, API_DESCRIBE_ACLS, &request, NULL, response, status);
 }
 
 static void add_row(void *arg, const struct acl *acl)
 {
-    json_array_append_new(arg, row_of(acl));
+    if (!acl_is_membership(acl)) {
+        json_array_append_new(arg, acl_row(acl));
+    }
+}
+
+static void add_acl(void *arg, const struct acl *acl)
+{
+    acls_add(arg, acl);
+}
+
+bool acl_read_all(const struct cli *cli, struct acls *out, int *status)
+{
+    struct describe_acls_response r;
+    struct arena arena = {0};
+    if (!describe_all(cli, NULL, &r, status)) {
+        return false;
+    }
+    if (r.error_code != 0) {
+        *status = print_rejection(cli, r.error_code, r.error_message);
+        return false;
+    }
+    acl_each_described(&r, &arena, add_acl, out);
+    arena_free(&arena);
+    return true;
 }
 
 int acl_list_run(struct cli *cli)
@@ -449,14 +503,14 @@ int acl_list_run(struct cli *cli)
     }
     if (describe_all(cli,
                      user == NULL ? NULL : acl_input_principal(user, &arena),
-                     NULL, &response, &status)) {
+                     &response, &status)) {
         if (response.error_code != 0) {
             status = print_rejection(cli, response.error_code,
                                      response.error_message);
         } else {
             json_t *rows = json_array();
             acl_each_described(&response, &arena, add_row, rows);
-            print_rows(cli, rows);
+            acl_print_rows(cli, rows);
             json_decref(rows);
         }
     }
@@ -500,8 +554,8 @@ static const char *take_settings(const struct cli *cli,
 
 /* Reads the settings from the first broker that returns them. All brokers
  * should have the same values. */
-bool acl_read_settings(const struct cli *cli, struct acl_settings *out,
-                       int *status)
+static bool read_settings(const struct cli *cli, struct acl_settings *out,
+                          bool optional, int *status)
 {
     const struct rd_kafka_metadata *m = client_metadata(cli, status);
     const char *problem = "no broker is listed";
@@ -510,7 +564,7 @@ bool acl_read_settings(const struct cli *cli, struct acl_settings *out,
     for (int i = 0; m != NULL && problem != NULL && i < m->broker_cnt; i++) {
         problem = take_settings(cli, &m->brokers[i], &arena, out);
     }
-    if (m != NULL && problem != NULL) {
+    if (m != NULL && problem != NULL && !optional) {
         *status = cli_fail(
             cli, client_timeout_ms(cli) > 1 ? EXIT_FAILED : EXIT_TIMED_OUT,
             "Cannot read " SUPER " from the broker's configuration: %s.",
@@ -521,9 +575,16 @@ bool acl_read_settings(const struct cli *cli, struct acl_settings *out,
     return problem == NULL;
 }
 
-static void add_acl(void *arg, const struct acl *acl)
+bool acl_read_settings(const struct cli *cli, struct acl_settings *out,
+                       int *status)
 {
-    acls_add(arg, acl);
+    return read_settings(cli, out, false, status);
+}
+
+bool acl_try_settings(const struct cli *cli, struct acl_settings *out)
+{
+    int status;
+    return read_settings(cli, out, true, &status);
 }
 
 static json_t *why(const struct acl_decision *d, bool super, bool of_cluster)
@@ -540,32 +601,35 @@ static json_t *why(const struct acl_decision *d, bool super, bool of_cluster)
                                           ")"
                                         : "the resource has no ACLs");
     }
-    return row_of(d->by);
+    return acl_row(d->by);
 }
 
 /* Prints a line such as "no: deny bob write topic:a from *". */
-static void print_decision(const struct cli *cli, bool allowed, json_t *because)
+static void print_decision(const struct cli *cli, json_t *result)
 {
-    json_t *told = json_pack("{s:b, s:O}", "allowed", allowed, "why", because);
+    const json_t *because = json_object_get(result, "why"),
+                 *through = json_object_get(result, "through");
     if (cli_output(cli) == OUTPUT_JSON) {
-        output_json(told);
-    } else if (json_is_string(because)) {
-        cli_print(stdout, "%s: %s", allowed ? "yes" : "no",
-                  json_string_value(because));
-        putchar('\n');
+        output_json(result);
+        return;
+    }
+    printf("%s: ",
+           json_is_true(json_object_get(result, "allowed")) ? "yes" : "no");
+    if (json_is_string(because)) {
+        cli_print(stdout, "%s", json_string_value(because));
     } else {
-        static const char *const parts[] = {"permission", "user", "operation",
-                                            "resource"};
-        printf("%s:", allowed ? "yes" : "no");
-        for (size_t i = 0; i < sizeof parts / sizeof *parts; i++) {
-            cli_print(stdout, " %s",
-                      json_string_value(json_object_get(because, parts[i])));
-        }
-        cli_print(stdout, " from %s",
-                  json_string_value(json_object_get(because, "from")));
+        cli_print(stdout, "%s %s %s %s from %s",
+                  row_text(because, "permission"), row_text(because, "user"),
+                  row_text(because, "operation"), row_text(because, "resource"),
+                  row_text(because, "from"));
+    }
+    putchar('\n');
+    for (size_t i = 0; i < json_array_size(through); i++) {
+        cli_print(stdout, "%s is a member of role %s.",
+                  json_string_value(json_array_get(through, i)),
+                  row_text(result, "role"));
         putchar('\n');
     }
-    json_decref(told);
 }
 
 /* Whether the ACL would apply to a client at the ACL's own host. */
@@ -620,60 +684,171 @@ static struct acl_decision decide_as_brokers(const struct acls *acls,
     return wider.allowed ? wider : d;
 }
 
-static int decide(const struct cli *cli, const struct acl *acl,
-                  struct arena *arena,
-                  const struct describe_acls_response *response)
+/* The user that is tested, with its groups and roles. */
+struct subject {
+    const char *principal;
+    struct name_list groups, roles;
+};
+
+static struct name_list read_groups(const struct cli *cli, struct arena *arena)
 {
-    struct acl_settings settings;
-    struct acls acls = {0};
-    int status = EXIT_FAILED;
-    const struct acl_question q = {
-        .user = wire_str_of(acl_user(acl)),
-        .host = acl->host,
-        .operation = (enum acl_operation)acl->operation,
-        .resource = (enum acl_resource)acl->resource,
-        .name = wire_str_of(acl->name)};
-    if (acl_read_settings(cli, &settings, &status)) {
-        struct acl_question whole = q;
-        whole.allow_without = settings.allow_without;
-        acl_each_described(response, arena, add_acl, &acls);
-        bool of_cluster = false;
-        const struct acl_decision d =
-            decide_as_brokers(&acls, whole, &of_cluster);
-        bool super = settings.super_users != NULL &&
-                     authorizer_is_super(settings.super_users, q.user, q.roles);
-        json_t *because = why(&d, super, of_cluster);
-        print_decision(cli, super || d.allowed, because);
-        json_decref(because);
-        if (!super && strcmp(q.host, "*") == 0) {
-            warn_of_host_acls(cli, &acls, &q);
+    struct buffer names = {0};
+    const char *text;
+    for (int i = 0; (text = cli_value_at(cli, "group", i)) != NULL; i++) {
+        const char *name = principal_name(text, PRINCIPAL_GROUP);
+        name = name != NULL ? name : text;
+        if (name[0] == '\0') {
+            cli_usage(cli, "--group: the name must not be empty.");
         }
-        status = super || d.allowed ? EXIT_DONE : EXIT_FAILED;
+        if (!name_list_has(name_list_of(&names), name)) {
+            name_list_append(&names, name);
+        }
     }
-    mem_free(settings.super_users);
-    acls_clear(&acls);
+    struct name_list groups = name_list_copy(arena, name_list_of(&names));
+    buffer_free(&names);
+    return groups;
+}
+
+/* Role:NAME stands for a member that has no ACLs of its own. */
+static int resolve_roles(const struct cli *cli, const struct acls *acls,
+                         struct wire_str user, struct subject *s,
+                         struct arena *arena)
+{
+    const char *own = principal_name(s->principal, PRINCIPAL_ROLE), *why_not;
+    s->roles = own != NULL ? (struct name_list){own, strlen(own) + 1}
+                           : roles_resolve(acls, user, s->groups, arena);
+    if (s->roles.size == 0) {
+        return EXIT_DONE;
+    }
+    int status = role_support_query(cli, &why_not);
+    if (status == EXIT_DONE && why_not != NULL) {
+        s->roles = (struct name_list){0};
+        cli_fail(cli, EXIT_DONE, "Warning: %s", why_not);
+    }
     return status;
+}
+
+/* The first of the roles that super.users lists, or NULL. */
+static const char *super_role(const char *super_users, struct name_list roles)
+{
+    const char *role = name_list_next(roles, NULL);
+    while (role != NULL &&
+           !authorizer_is_super(super_users, WIRE_NULL_STR,
+                                (struct name_list){role, strlen(role) + 1})) {
+        role = name_list_next(roles, role);
+    }
+    return role;
+}
+
+static void add_if_member(json_t *members, const struct acls *acls,
+                          const char *role, const char *member)
+{
+    struct arena arena = {0};
+    const struct acl membership = role_membership(role, member, &arena);
+    if (acls_have(acls, &membership)) {
+        json_array_append_new(members, output_text(member));
+    }
+    arena_free(&arena);
+}
+
+/* Adds the subject's roles to the result, and the role that decided (or NULL)
+ * with the memberships through which the subject has it. */
+static void add_roles(json_t *result, const struct acls *acls,
+                      const struct subject *s, const char *role,
+                      struct arena *arena)
+{
+    if (s->roles.size == 0) {
+        return;
+    }
+    json_t *roles = json_array();
+    for (const char *r = NULL; (r = name_list_next(s->roles, r)) != NULL;) {
+        json_array_append_new(roles, output_text(r));
+    }
+    json_object_set_new(result, "roles", roles);
+    if (role == NULL) {
+        return;
+    }
+    json_t *through = json_array();
+    add_if_member(through, acls, role, s->principal);
+    for (const char *g = NULL; (g = name_list_next(s->groups, g)) != NULL;) {
+        add_if_member(through, acls, role,
+                      arena_printf(arena, PRINCIPAL_GROUP "%s", g));
+    }
+    json_object_set_new(result, "role", output_text(role));
+    json_object_set_new(result, "through", through);
+}
+
+static int decide(const struct cli *cli, const struct acls *acls,
+                  const char *super_users, const struct acl_question *q,
+                  const struct subject *s)
+{
+    struct arena arena = {0};
+    bool of_cluster = false;
+    const struct acl_decision d = decide_as_brokers(acls, *q, &of_cluster);
+    bool super =
+        authorizer_is_super(super_users, q->user, (struct name_list){0});
+    const char *role = super ? NULL : super_role(super_users, q->roles);
+    json_t *because = role != NULL
+                          ? json_string("the role is a super user (" SUPER ")")
+                          : why(&d, super, of_cluster);
+    super |= role != NULL;
+    if (!super && d.by != NULL) {
+        role = principal_name(d.by->principal, PRINCIPAL_ROLE);
+    }
+    json_t *result =
+        json_pack("{s:b, s:o}", "allowed", super || d.allowed, "why", because);
+    add_roles(result, acls, s, role, &arena);
+    print_decision(cli, result);
+    json_decref(result);
+    if (!super && strcmp(q->host, "*") == 0) {
+        warn_of_host_acls(cli, acls, q);
+    }
+    arena_free(&arena);
+    return super || d.allowed ? EXIT_DONE : EXIT_FAILED;
 }
 
 int acl_test_run(struct cli *cli)
 {
     struct arena arena = {0};
-    struct describe_acls_response response;
-    struct arena answer;
+    struct acls acls = {0};
+    struct acl_settings settings = {0};
     int status;
     const struct acl acl = read_acl(cli, &arena);
+    struct subject s = {acl.principal, read_groups(cli, &arena), {0}};
+    bool of_role = principal_name(acl.principal, PRINCIPAL_ROLE) != NULL;
+    struct acl_question q = {
+        .user = wire_str_of(of_role ? "*" : acl_user(&acl)),
+        .host = acl.host,
+        .operation = (enum acl_operation)acl.operation,
+        .resource = (enum acl_resource)acl.resource,
+        .name = wire_str_of(acl.name)};
     if (acl.pattern != ACL_LITERAL || acl.operation == ACL_ALL) {
         cli_usage(cli,
                   "Specify a single operation and a single resource, not `all` "
                   "or a prefix.");
     }
-    if (describe_all(cli, NULL, &answer, &response, &status)) {
-        status = response.error_code != 0
-                     ? print_rejection(cli, response.error_code,
-                                       response.error_message)
-                     : decide(cli, &acl, &arena, &response);
+    if (of_role && s.groups.size > 0) {
+        cli_usage(cli, "--group needs a user, because a role has no groups.");
     }
-    arena_free(&answer);
+    if (principal_name(cli_argument(cli, 0), PRINCIPAL_GROUP) != NULL) {
+        cli_fail(cli, EXIT_DONE,
+                 "Warning: %s is tested as a user name. To test a group, use "
+                 "--group.",
+                 cli_argument(cli, 0));
+    }
+    if (acl_read_all(cli, &acls, &status) &&
+        acl_read_settings(cli, &settings, &status)) {
+        status = resolve_roles(cli, &acls, q.user, &s, &arena);
+    }
+    if (status == EXIT_DONE) {
+        q.roles = s.roles;
+        q.allow_without = settings.allow_without;
+        status = decide(
+            cli, &acls,
+            settings.super_users != NULL ? settings.super_users : "", &q, &s);
+    }
+    mem_free(settings.super_users);
+    acls_clear(&acls);
     arena_free(&arena);
     return status;
 }

@@ -2,11 +2,16 @@
 #ifndef TOOLS_COMMANDS_SECURITY_ACL_COMMAND_H
 #define TOOLS_COMMANDS_SECURITY_ACL_COMMAND_H
 
-#include "tools/cli/cli.h"
+#include "metadata/security/acl.h"
+#include "tools/cli/output.h"
+
+/* The first version of the ACL requests that has the memberships of roles. */
+#define ACL_API_VERSION 3
 
 extern const struct cli_option acl_options[];
 extern const struct cli_option acl_remove_options[];
 extern const struct cli_option acl_list_options[];
+extern const struct cli_option acl_test_options[];
 extern const char acl_more[];
 extern const char acl_test_more[];
 int acl_allow_run(struct cli *cli);
@@ -14,6 +19,13 @@ int acl_deny_run(struct cli *cli);
 int acl_remove_run(struct cli *cli);
 int acl_list_run(struct cli *cli);
 int acl_test_run(struct cli *cli);
+
+/* An ACL as `acl list` shows it, and a list of such rows. */
+json_t *acl_row(const struct acl *acl);
+void acl_print_rows(const struct cli *cli, json_t *rows);
+/* Adds the cluster's ACLs and memberships to `out`. On failure, prints an error
+ * and sets *status. */
+bool acl_read_all(const struct cli *cli, struct acls *out, int *status);
 
 /* The broker settings that authorization depends on, besides the ACLs. */
 struct acl_settings {
@@ -23,5 +35,7 @@ struct acl_settings {
 /* On failure, prints an error and sets *status. */
 bool acl_read_settings(const struct cli *cli, struct acl_settings *out,
                        int *status);
+/* The same, for a user who may lack the permission, which is no error. */
+bool acl_try_settings(const struct cli *cli, struct acl_settings *out);
 
 #endif

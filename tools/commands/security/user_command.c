@@ -9,11 +9,14 @@
 #include <unistd.h>
 
 #include "auth/scram.h"
+#include "metadata/security/roles.h"
+#include "net/api/security/acl_wire.h"
 #include "schema/alter_user_scram_credentials.h"
 #include "schema/describe_user_scram_credentials.h"
 #include "tools/client/request.h"
 #include "tools/cli/input.h"
 #include "tools/cli/output.h"
+#include "tools/commands/security/acl_command.h"
 #include "tools/query/permissions.h"
 #include "tools/query/risks.h"
 
@@ -28,7 +31,7 @@ const char user_create_more[] =
     "Example:\n"
     "  pwgen 24 1 | tee alice.password | flotilla user create alice\n";
 const char user_delete_more[] =
-    "The user's open connections and ACLs are not affected.\n";
+    "The user's open connections, ACLs and roles are not affected.\n";
 
 /* ---- the password -------------------------------------------------------- */
 /* Reads a line without its terminator. False if it is missing, empty or too
@@ -228,37 +231,95 @@ static json_t *row_of(
                      "mechanisms", mechanisms);
 }
 
-static void print_users(const struct cli *cli, json_t *rows)
+static void add_membership(void *acls, const struct acl *acl)
 {
-    static const struct output_column columns[] = {
+    if (acl_is_membership(acl)) {
+        acls_add(acls, acl);
+    }
+}
+
+/* Finds none in a cluster without ACLs. False: there is no response. */
+static bool read_memberships(const struct cli *cli, struct acls *out)
+{
+    const struct client_request call = {.cli = cli,
+                                        .api = API_DESCRIBE_ACLS,
+                                        .version = ACL_API_VERSION,
+                                        .patient = true};
+    struct describe_acls_request in = acl_describe_request(NULL);
+    struct describe_acls_response response;
+    struct arena arena = {0};
+    in.resource_type_filter = ACL_USER;
+    bool responded = client_request(&call, &in, &arena, &response);
+    if (responded) {
+        acl_each_described(&response, &arena, add_membership, out);
+    }
+    arena_free(&arena);
+    return responded || client_error() == KAFKA_UNSUPPORTED_VERSION;
+}
+
+static json_t *roles_of(const struct acls *memberships, struct wire_str user)
+{
+    struct arena arena = {0};
+    json_t *names = json_array();
+    const struct name_list roles =
+        roles_resolve(memberships, user, (struct name_list){0}, &arena);
+    for (const char *r = NULL; (r = name_list_next(roles, r)) != NULL;) {
+        json_array_append_new(names, output_text(r));
+    }
+    arena_free(&arena);
+    return names;
+}
+
+/* The rows have roles only if some role has a member. */
+static void print_users(
+    const struct cli *cli,
+    const struct describe_user_scram_credentials_response *response)
+{
+    struct acls memberships = {0};
+    json_t *rows = json_array();
+    if (response->n_results > 0 && !read_memberships(cli, &memberships)) {
+        cli_fail(cli, EXIT_DONE, "Warning: The roles could not be listed: %s.",
+                 client_why());
+    }
+    for (int i = 0; i < response->n_results; i++) {
+        json_t *row = row_of(&response->results[i]);
+        if (memberships.n > 0) {
+            json_object_set_new(
+                row, "roles",
+                roles_of(&memberships, response->results[i].user));
+        }
+        json_array_append_new(rows, row);
+    }
+    const struct output_column roles = {"ROLES", "roles", false, false};
+    const struct output_column columns[] = {
         {"USER", "user", false, false},
         {"MECHANISMS", "mechanisms", false, false},
+        memberships.n > 0 ? roles : (struct output_column){0},
         {0}};
     output_rows_or(cli, rows, columns, "The cluster has no SCRAM users.\n");
+    json_decref(rows);
+    acls_clear(&memberships);
 }
 
 int user_list_run(struct cli *cli)
 {
     const struct describe_user_scram_credentials_request all = {.n_users = -1};
     struct describe_user_scram_credentials_response response;
+    struct arena arena;
     int status;
     cli_output(cli);
     if (admin_call(cli, API_DESCRIBE_USER_SCRAM_CREDENTIALS, 0,
-                   "The users could not be listed", &all, NULL, &response,
+                   "The users could not be listed", &all, &arena, &response,
                    &status)) {
         if (response.error_code != 0) {
             status =
                 admin_rejected(cli, "The users could not be listed",
                                response.error_code, response.error_message);
         } else {
-            json_t *rows = json_array();
-            for (int i = 0; i < response.n_results; i++) {
-                json_array_append_new(rows, row_of(&response.results[i]));
-            }
-            print_users(cli, rows);
-            json_decref(rows);
+            print_users(cli, &response);
         }
     }
+    arena_free(&arena);
     return status;
 }
 
