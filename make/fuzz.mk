@@ -19,7 +19,7 @@ FUZZ_MAKE = $(MAKE) --no-print-directory B=$(FUZZ_B) CC=clang OPT="-O1 -g" \
   -fno-sanitize-recover=undefined" fuzz-build
 fuzz-build: $(FUZZ_TARGETS:%=$(B)/fuzz_%)
 $(B)/fuzz_apply: $(patsubst %,$(B)/tools/commands/apply/%.o,document spec \
-  spec_parse spec_write diff) $(B)/tools/commands/schema/text.o $(B)/tools/cli/units.o
+  spec_parse spec_write diff access_order) $(B)/tools/commands/schema/text.o $(B)/tools/cli/units.o
 $(B)/fuzz_backup: $(B)/tools/commands/backup/manifest.o
 $(B)/fuzz_%: $(B)/tests/fuzz/fuzz_%.o $(B)/tests/fuzz/fuzz.o \
     $(B)/tests/fuzz/fuzz_repair.o $(B)/libunit.a \

@@ -5,7 +5,7 @@
 static void check_round_trip(const struct spec *s)
 {
     const struct diff_prune all = {
-        {true, true, true, true, true, true}, true, ""};
+        {true, true, true, true, true, true, true}, true, ""};
     struct spec again = {0};
     struct buffer text = {0};
     struct document document;
@@ -59,6 +59,14 @@ void fuzz_seeds(void)
         "  references: [{name: a.proto, subject: a, version: 2}]\n"
         "  schema: |\n"
         "    import 'a.proto';\n";
+    static const char roles[] =
+        "roles:\n"
+        "- {name: a, members: [b, 'User:Role:c', 'Group:/d e']}\n"
+        "- {name: 'Role:User:f', members: [b]}\n"
+        "acls:\n"
+        "- {role: a, topic: t, operations: read}\n"
+        "- {user: 'User:Role:a', topic: t, operations: read}\n";
+    fuzz_seed("roles", roles, sizeof roles - 1);
     fuzz_seed("schemas", schemas, sizeof schemas - 1);
     fuzz_seed("topics", topics, sizeof topics - 1);
     fuzz_seed("security", security, sizeof security - 1);

@@ -83,6 +83,21 @@ def names_stay_text():
     expect('name: "0123"' in text, text)
 
 
+def roles():
+    values = """
+config: {sasl.oauthbearer.groups.claim.name: realm_access.roles}
+roles: [{name: billing, members: [shop, "Group:/team/a"]}]
+"""
+    command = [*TEMPLATE, *PRODUCTION, "-f", "-"]
+    text = run(command, stdin=values.encode()).decode()
+    expect("    roles:\n    - members:\n      - shop\n      - Group:/team/a\n" in text, text)
+    expect("FLOTILLA_SASL_OAUTHBEARER_GROUPS_CLAIM_NAME" in text, text)
+    expect("    roles:" not in run([*TEMPLATE, *PRODUCTION]).decode(), "an empty section")
+    fails([*TEMPLATE, "-f", "-"], "without auth.enabled", values)
+    fails(command, "in quotes", "roles: [{name: 007, members: []}]")
+    fails(command, "members", "roles: [{name: a, members: [007]}]")
+
+
 def gateway_address():
     for setting, address in (
         ("gateway.enabled=true", "localhost:9094"),
@@ -193,6 +208,7 @@ CHECKS = (
     ("bad values are rejected with a reason", bad_values),
     ("names that YAML reads as numbers are rejected, not changed", names_stay_text),
     ("the gateway advertises the address that clients use", gateway_address),
+    ("roles and the groups claim", roles),
     ("without Helm, each change gets new jobs", jobs_without_helm),
     ("the registry has a service, and its names are allowed", registry),
     ("on OpenShift no pod has a fixed user or group", openshift),

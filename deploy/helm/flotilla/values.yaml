@@ -50,6 +50,9 @@ auth:
 topics: []
 groups: []
 acls: []
+# Each role has a name and members, such as [shop, "Group:Finance"]. Groups come from OAuth
+# tokens: set sasl.oauthbearer.groups.claim.name in config.
+roles: []
 quotas: []
 # Each user has a name, a secretName, and optionally a secretKey (default: password).
 users: []

@@ -32,8 +32,8 @@ const struct cli_option apply_options[] = {
 const char apply_more[] =
     "The file has the format of `flotilla export`, and is validated before\n"
     "the first change. Changes that delete or expose data need confirmation.\n"
-    "A KIND is topics, groups, quotas, acls, users, schemas, or settings (of\n"
-    "the listed entries).\n"
+    "A KIND is topics, groups, quotas, acls, roles (their members), users,\n"
+    "schemas, or settings (of the listed entries).\n"
     "A directory stands for its .yaml and .yml files. --prune is rejected if\n"
     "another file in or below it may declare something, and is not excluded.\n"
     "Examples:\n"
@@ -65,7 +65,7 @@ static bool *prune_flag(const struct cli *cli, struct diff_prune *prune,
     if (!wire_str_is(word, "settings")) {
         cli_usage(cli,
                   "Cannot prune \"%.*s\": expected topics, groups, quotas, "
-                  "acls, users, schemas or settings.",
+                  "acls, roles, users, schemas or settings.",
                   (int)word.n, word.p);
     }
     return &prune->settings;
@@ -223,8 +223,12 @@ static void show_step(struct apply *a, struct arena *arena,
     char id[UUID_TEXT_SIZE];
     const char *label = spec_label(step->item, arena);
     uuid_format(&step->item->topic_id, id);
+    /* In a later attempt, an ACL's step may run at another point. */
+    enum diff_action kind = !spec_is_acl(step->item) ? action
+                            : step->wanted != NULL   ? DIFF_CREATE_ACL
+                                                     : DIFF_DELETE_ACL;
     const char *key =
-        arena_printf(arena, "%d %s %s", (int)action, id, step->item->name);
+        arena_printf(arena, "%d %s %s", (int)kind, id, step->item->name);
     /* The number of jobs changes all the time, so it makes no step new. */
     for (const struct risk *r = step->risks.first; r != NULL; r = r->next) {
         key = arena_printf(arena, "%s %s", key,
@@ -368,6 +372,7 @@ static int attempt(struct apply *a)
         current.has_section[kind] =
             a->prune.kinds[kind] || spec_count(&a->wanted, kind) > 0;
     }
+    current.has_section[SPEC_ACL] |= current.has_section[SPEC_ROLE];
     client_restart_timeout();
     int status = load_current(a, &current);
     if (status == EXIT_DONE) {

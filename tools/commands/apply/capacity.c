@@ -7,11 +7,11 @@
 struct capacity {
     const char *what;
     size_t limit;
-    enum diff_action actions[4]; /* ended by DIFF_ACTIONS */
+    enum diff_action actions[5]; /* ended by DIFF_ACTIONS */
 };
 
 static const struct capacity acls = {
-    "ACLs", LIMIT_ACLS, {DIFF_CREATE_ACL, DIFF_ACTIONS}};
+    "ACLs", LIMIT_ACLS, {DIFF_DELETE_ACL_FIRST, DIFF_CREATE_ACL, DIFF_DELETE_ACL, DIFF_CREATE_ACL_LAST, DIFF_ACTIONS}};
 static const struct capacity configured = {
     "groups, quotas and users with settings",
     LIMIT_CONFIG_RESOURCES,
@@ -65,7 +65,7 @@ static int check(const struct cli *cli, const struct diff *d,
 int capacity_check(const struct cli *cli, const struct diff *d)
 {
     size_t used = 0;
-    int status = check(cli, d, &acls, spec_count(d->current, SPEC_ACL));
+    int status = check(cli, d, &acls, spec_count(d->current, SPEC_ACL) + spec_count(d->current, SPEC_ROLE));
     if (status != EXIT_DONE || !creates_any(d, &configured)) {
         return status;
     }

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "coordinator/coordinator.h"
 #include "coordinator/txn/transactions.h"
+#include "tools/commands/apply/access_order.h"
 
 #define DEAD_LETTER_TOPIC "errors.deadletterqueue.topic.name"
 #define DEAD_LETTER_ENABLE "errors.deadletterqueue.group.enable"
@@ -56,6 +57,9 @@ static bool in_scope(struct diff *d, const struct spec_item *item)
     if (item->kind == SPEC_ACL) {
         return item->acl.resource != ACL_CLUSTER &&
                has_prefix(item->acl.name, prefix);
+    }
+    if (item->kind == SPEC_ROLE) {
+        return has_prefix(spec_role(item), prefix);
     }
     if (item->kind == SPEC_QUOTA) {
         spec_quota_names(item, &d->arena, names);
@@ -328,6 +332,40 @@ static void compare_schema(struct diff *d, struct diff_step step)
     }
 }
 
+/* ---- ACLs and roles ------------------------------------------------------ */
+/* Up to 0.5.0, "user: Role:NAME" meant a user of that name. Applying such a
+ * file must not move the user's ACLs to a role. */
+static bool may_mean_user(struct diff *d, const struct spec_item *item)
+{
+    struct acl of_user = item->acl;
+    if (!item->role_as_user) {
+        return false;
+    }
+    of_user.principal = arena_printf(&d->arena, "User:%s", of_user.principal);
+    const char *name = spec_acl_name(&of_user, &d->arena);
+    return spec_find(d->current, SPEC_ACL, name) != NULL &&
+           spec_find(d->wanted, SPEC_ACL, name) == NULL;
+}
+
+static void create_acl(struct diff *d, struct diff_step step)
+{
+    if (!d->current->has_section[SPEC_ACL]) {
+        step.error =
+            "The cluster has no authorizer. Set authorizer.class.name on "
+            "the brokers.";
+    } else if (step.item->kind == SPEC_ROLE) {
+        step.error = d->current->no_roles;
+    } else if (may_mean_user(d, step.item)) {
+        step.error = arena_printf(
+            &d->arena,
+            "The cluster has this ACL for a user named %s. Write \"user: "
+            "User:%s\" for that user, or \"role: %s\" for the role.",
+            step.item->acl.principal, step.item->acl.principal,
+            spec_role(step.item));
+    }
+    add_step(d, DIFF_CREATE_ACL, step);
+}
+
 /* ---- all kinds ----------------------------------------------------------- */
 static void compare(struct diff *d, struct diff_step step)
 {
@@ -339,19 +377,14 @@ static void compare(struct diff *d, struct diff_step step)
         compare_user(d, step);
     } else if (kind == SPEC_SCHEMA) {
         compare_schema(d, step);
-    } else if (kind != SPEC_ACL) {
+    } else if (!spec_is_acl(step.item)) {
         compare_settings(
             d, kind == SPEC_GROUP ? DIFF_CONFIGURE_GROUP : DIFF_SET_QUOTA,
             step);
     } else if (step.wanted == NULL) {
         add_step(d, DIFF_DELETE_ACL, step);
     } else if (step.current == NULL) {
-        if (!d->current->has_section[SPEC_ACL]) {
-            step.error =
-                "The cluster has no authorizer. Set authorizer.class.name on "
-                "the brokers.";
-        }
-        add_step(d, DIFF_CREATE_ACL, step);
+        create_acl(d, step);
     }
 }
 
@@ -377,4 +410,5 @@ void diff_compute(struct diff *d)
             }
         }
     }
+    access_order_steps(d);
 }

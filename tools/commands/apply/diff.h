@@ -18,11 +18,17 @@ enum diff_action {
     DIFF_CONFIGURE_GROUP,
     DIFF_SET_QUOTA,
     DIFF_DELETE_TOPIC,
+    /* These four also change memberships. See access_order.h. */
+    DIFF_DELETE_ACL_FIRST,
     DIFF_CREATE_ACL,
     DIFF_DELETE_ACL,
+    DIFF_CREATE_ACL_LAST,
     DIFF_SET_USER,
     DIFF_ACTIONS
 };
+
+#define DIFF_ACLS_BEGIN DIFF_DELETE_ACL_FIRST
+#define DIFF_ACLS_END DIFF_SET_USER
 
 /* A NULL value is not set. Edits never contain passwords or credentials. */
 struct diff_edit {
@@ -51,6 +57,7 @@ struct diff {
     const struct diff_prune *prune;
     struct arena arena;
     struct buffer steps[DIFF_ACTIONS];
+    bool changes_members;
 };
 
 /* The caller sets the first three fields, and zeroes the others. */

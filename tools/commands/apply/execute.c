@@ -5,6 +5,7 @@
 
 #include "auth/scram.h"
 #include "base/assert.h"
+#include "metadata/limits.h"
 #include "net/api/security/acl_wire.h"
 #include "schema/alter_client_quotas.h"
 #include "schema/alter_partition_reassignments.h"
@@ -17,6 +18,7 @@
 #include "tools/client/request.h"
 #include "tools/commands/apply/load.h"
 #include "tools/commands/partition/partition_target.h"
+#include "tools/commands/security/acl_command.h"
 #include "tools/commands/security/user_command.h"
 #include "tools/query/configs.h"
 #include "tools/query/permissions.h"
@@ -301,7 +303,7 @@ static void create_acls(struct step_batch *b)
     for (int i = 0; i < b->n; i++) {
         in.creations[i] = acl_to_wire(&b->steps[i].item->acl);
     }
-    send_batch(b, API_CREATE_ACLS, 2, &in, &out);
+    send_batch(b, API_CREATE_ACLS, ACL_API_VERSION, &in, &out);
     for (int i = 0; i < out.n_results; i++) {
         check_result(b, i, out.results[i].error_code,
                      out.results[i].error_message);
@@ -314,17 +316,17 @@ static void delete_acls(struct step_batch *b)
         allocate(b, b->n, sizeof *in.filters), b->n};
     struct delete_acls_response out = {0};
     for (int i = 0; i < b->n; i++) {
-        const struct create_acls_request_creation acl =
-            acl_to_wire(&b->steps[i].item->acl);
-        in.filters[i] = (struct delete_acls_request_filter){
-            acl.resource_type,  acl.resource_name, acl.resource_pattern_type,
-            acl.principal,      acl.host,          acl.operation,
-            acl.permission_type};
+        in.filters[i] = acl_exact_filter(&b->steps[i].item->acl);
     }
-    send_batch(b, API_DELETE_ACLS, 2, &in, &out);
+    send_batch(b, API_DELETE_ACLS, ACL_API_VERSION, &in, &out);
     for (int i = 0; i < out.n_filter_results; i++) {
-        check_result(b, i, out.filter_results[i].error_code,
-                     out.filter_results[i].error_message);
+        const struct delete_acls_response_filter_result *r =
+            &out.filter_results[i];
+        check_result(b, i, r->error_code, r->error_message);
+        for (int k = 0; k < r->n_matching_acls; k++) {
+            check_result(b, i, r->matching_acls[k].error_code,
+                         r->matching_acls[k].error_message);
+        }
     }
 }
 
@@ -376,14 +378,20 @@ static const struct {
     [DIFF_CONFIGURE_GROUP] = {configure, configure},
     [DIFF_SET_QUOTA] = {set_quotas, set_quotas},
     [DIFF_DELETE_TOPIC] = {delete_topics, delete_topics},
+    [DIFF_DELETE_ACL_FIRST] = {check_permission, delete_acls},
     [DIFF_CREATE_ACL] = {check_permission, create_acls},
     [DIFF_DELETE_ACL] = {check_permission, delete_acls},
+    [DIFF_CREATE_ACL_LAST] = {check_permission, create_acls},
     [DIFF_SET_USER] = {check_permission, set_users}};
 
-static int batch_size(enum diff_action action, const struct diff_step *steps,
-                      size_t left)
+static int batch_size(const struct diff *d, enum diff_action action,
+                      const struct diff_step *steps, size_t left)
 {
     int n = 0, partitions = 0;
+    /* A request is atomic, and one role's Deny may limit another's Allow. */
+    if (d->changes_members && spec_is_acl(steps->item)) {
+        return (int)MIN(left, LIMIT_METADATA_ITEMS);
+    }
     for (; n < (int)MIN(left, BATCH_STEPS); n++) {
         const struct diff_step *step = &steps[n];
         partitions +=
@@ -407,7 +415,7 @@ static int run_batches(const struct cli *cli, const struct diff *d,
         size_t n = diff_count(d, action);
         for (size_t i = 0; i < n && b.status == EXIT_DONE; i += (size_t)b.n) {
             b.steps = diff_at(d, action, i);
-            b.n = batch_size(action, b.steps, n - i);
+            b.n = batch_size(d, action, b.steps, n - i);
             client_restart_timeout();
             (validate_only ? handlers[action].validate
                            : handlers[action].execute)(&b);

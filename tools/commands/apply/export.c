@@ -10,9 +10,9 @@ const struct cli_option export_options[] = {
     CLI_WAIT_OPTION,
     {0}};
 const char export_more[] =
-    "Prints topics, group settings, quotas, ACLs, users and the latest "
-    "schemas\n"
-    "for `flotilla apply`. It omits passwords, internal topics and mirrors.\n"
+    "Prints topics, group settings, quotas, ACLs, roles, users and the latest\n"
+    "schemas for `flotilla apply`. It omits passwords, internal topics and\n"
+    "mirrors.\n"
     "Example:\n"
     "  flotilla export > cluster.yaml\n";
 
@@ -28,7 +28,7 @@ static int report_omitted(const struct cli *cli, struct spec *s, int status)
             if (!spec_is_writable(spec_at(s, kind, i), &s->arena)) {
                 status = spec_fail(cli, EXIT_PARTLY, spec_at(s, kind, i),
                                    "Not exported: a name or value is reserved, "
-                                   "empty or not UTF-8.");
+                                   "empty, padded or not UTF-8.");
             }
         }
     }

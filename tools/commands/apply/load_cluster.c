@@ -4,14 +4,17 @@
 #include <sys/param.h>
 
 #include "base/mem.h"
+#include "metadata/security/roles.h"
 #include "net/api/security/acl_wire.h"
 #include "schema/backup_catalog.h"
 #include "tools/cli/row.h"
 #include "tools/client/metadata.h"
 #include "tools/commands/apply/load.h"
+#include "tools/commands/security/acl_command.h"
 #include "tools/query/configs.h"
 #include "tools/query/links.h"
 #include "tools/query/move_list.h"
+#include "tools/query/role_support.h"
 
 #define PARTITION_KEY_SIZE (TOPIC_NAME_MAX + 16)
 #define NOT_READ "The cluster's metadata could not be read"
@@ -105,7 +108,7 @@ static int read_section(const struct cli *cli, struct spec *s,
 
 static void add_acl(void *spec, const struct acl *acl)
 {
-    spec_add(spec, (struct spec_item){.kind = SPEC_ACL, .acl = *acl});
+    spec_add(spec, (struct spec_item){.kind = acl_is_membership(acl) ? SPEC_ROLE : SPEC_ACL, .acl = *acl});
 }
 
 /* The catalog has no ACLs, but a request for an empty page makes the broker
@@ -119,10 +122,11 @@ static int read_acls(const struct cli *cli, struct spec *s)
     struct backup_catalog_response page;
     struct describe_acls_response out = {0};
     int status;
+    s->has_section[SPEC_ROLE] = false;
     do {
         status = read_page(cli, &barrier, &page);
     } while (status == EXIT_DONE &&
-             admin_call(cli, API_DESCRIBE_ACLS, 2, NOT_READ, &in, NULL, &out,
+             admin_call(cli, API_DESCRIBE_ACLS, ACL_API_VERSION, NOT_READ, &in, NULL, &out,
                         &status) &&
              client_lost_response());
     if (status == EXIT_DONE && out.error_code == KAFKA_SECURITY_DISABLED) {
@@ -135,6 +139,10 @@ static int read_acls(const struct cli *cli, struct spec *s)
                                 out.error_code, out.error_message);
     } else if (status == EXIT_DONE) {
         acl_each_described(&out, &s->arena, add_acl, s);
+        status = role_support_query(cli, &s->no_roles);
+        /* Until the upgrade is finalized, 0.5.0 must be able to read an export. */
+        s->has_section[SPEC_ROLE] =
+            s->no_roles == NULL || spec_count(s, SPEC_ROLE) > 0;
     }
     return status;
 }
@@ -324,7 +332,7 @@ int spec_load_cluster(const struct cli *cli, const struct spec *file,
             "This command needs brokers that run Flotilla 0.3 or later.");
     }
     for (enum spec_kind kind = 0; kind < SPEC_KINDS; kind++) {
-        if (s->has_section[kind] && kind != SPEC_SCHEMA &&
+        if (s->has_section[kind] && kind != SPEC_SCHEMA && kind != SPEC_ROLE &&
             (status == EXIT_DONE || status == EXIT_PARTLY)) {
             int result = load_section(cli, file, s, kind);
             status = result != EXIT_DONE ? result : status;

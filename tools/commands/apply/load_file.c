@@ -223,10 +223,10 @@ static size_t report_unread(const struct cli *cli, const struct spec *s,
     return u.n;
 }
 
-static void warn_of_acls(const struct cli *cli, struct spec *s)
+static void warn_of_acls(const struct cli *cli, struct spec *s, enum spec_kind kind)
 {
-    for (size_t i = 0; i < spec_count(s, SPEC_ACL); i++) {
-        const struct spec_item *item = spec_at(s, SPEC_ACL, i);
+    for (size_t i = 0; i < spec_count(s, kind); i++) {
+        const struct spec_item *item = spec_at(s, kind, i);
         const char *why = acl_warning(&item->acl, &s->arena);
         if (why != NULL) {
             spec_fail(cli, EXIT_DONE, item,
@@ -242,7 +242,8 @@ int spec_load_file(const struct cli *cli, struct spec *s)
                                .excludes = read_excludes(cli, &s->arena)};
     int status = load_files(cli, s, &files);
     if (status == EXIT_DONE) {
-        warn_of_acls(cli, s);
+        warn_of_acls(cli, s, SPEC_ACL);
+        warn_of_acls(cli, s, SPEC_ROLE);
         status = schemas_load_files(cli, s);
     }
     if (status == EXIT_DONE) {

@@ -7,7 +7,8 @@
 #include "tools/commands/apply/diff.h"
 
 /* Marks a certain lockout as a step's error, and a possible one as its risk.
- * Returns an exit status, which is a failure only if the check could not be
+ * It is also an error if a resource would be open to everyone between two
+ * steps. Returns an exit status, which is a failure only if the check could not be
  * made. */
 int lockout_check(const struct cli *cli, struct diff *d);
 

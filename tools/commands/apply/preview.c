@@ -12,8 +12,10 @@ static const struct {
     {DIFF_ADD_PARTITIONS, PREVIEW_ADD_PARTITIONS},
     {DIFF_CONFIGURE_GROUP, PREVIEW_ALTER_GROUP_CONFIG},
     {DIFF_DELETE_TOPIC, PREVIEW_DELETE_TOPIC},
+    {DIFF_DELETE_ACL_FIRST, PREVIEW_REMOVE_ACL},
     {DIFF_CREATE_ACL, PREVIEW_ADD_ACL},
     {DIFF_DELETE_ACL, PREVIEW_REMOVE_ACL},
+    {DIFF_CREATE_ACL_LAST, PREVIEW_ADD_ACL},
     {DIFF_SET_USER, PREVIEW_DELETE_USER},
 };
 #define N_PREVIEWED (sizeof previewed / sizeof *previewed)
@@ -28,7 +30,7 @@ static void add_change(struct risk_preview *p, enum preview_operation operation,
                        const struct diff_step *step)
 {
     const struct spec_item *item = step->item;
-    if (item->kind == SPEC_ACL) {
+    if (spec_is_acl(item)) {
         risks_add_acl(p, operation, &item->acl);
         return;
     }

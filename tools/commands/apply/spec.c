@@ -3,12 +3,14 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "metadata/security/roles.h"
 
 const struct spec_section spec_sections[SPEC_KINDS] = {
     [SPEC_TOPIC] = {"topics", "topic", CONFIG_TOPIC},
     [SPEC_GROUP] = {"groups", "group", CONFIG_GROUP},
     [SPEC_QUOTA] = {"quotas", "quota", CONFIG_CLIENT},
     [SPEC_ACL] = {.key = "acls", .noun = "acl"},
+    [SPEC_ROLE] = {.key = "roles", .noun = "member"},
     [SPEC_USER] = {"users", "user", CONFIG_USER},
     [SPEC_SCHEMA] = {.key = "schemas", .noun = "schema"}};
 
@@ -23,17 +25,40 @@ void spec_free(struct spec *s)
     arena_free(&s->arena);
 }
 
+bool spec_is_acl(const struct spec_item *item)
+{
+    return item->kind == SPEC_ACL || item->kind == SPEC_ROLE;
+}
+
+const char *spec_role(const struct spec_item *item)
+{
+    ASSERT(spec_is_acl(item));
+    return item->kind == SPEC_ROLE
+               ? membership_role(&item->acl)
+               : principal_name(item->acl.principal, PRINCIPAL_ROLE);
+}
+
+/* Memberships sort by role. ACLs on the cluster sort first, and denials before
+ * grants; the last character is the operation. The lengths make a name unique.
+ */
+const char *spec_acl_name(const struct acl *acl, struct arena *a)
+{
+    if (acl_is_membership(acl)) {
+        return arena_printf(a, "%s\t%s\t%zu", acl->name, acl->principal,
+                            strlen(acl->name));
+    }
+    return arena_printf(a, "%s %d %s %s %s %d %zu %zu %c",
+                        acl_word(acl_resources, acl->resource), acl->permission,
+                        acl->name, acl->principal, acl->host, acl->pattern,
+                        strlen(acl->name), strlen(acl->principal),
+                        'a' + acl->operation);
+}
+
 void spec_add(struct spec *s, struct spec_item item)
 {
-    const struct acl *acl = &item.acl;
-    if (item.kind == SPEC_ACL) {
-        /* ACLs on the cluster sort first, and denials before grants. The
-         * lengths make the name unique. The last character is the operation. */
-        item.name = arena_printf(&s->arena, "%s %d %s %s %s %d %zu %zu %c",
-                                 acl_word(acl_resources, acl->resource),
-                                 acl->permission, acl->name, acl->principal,
-                                 acl->host, acl->pattern, strlen(acl->name),
-                                 strlen(acl->principal), 'a' + acl->operation);
+    if (spec_is_acl(&item)) {
+        ASSERT(acl_is_membership(&item.acl) == (item.kind == SPEC_ROLE));
+        item.name = spec_acl_name(&item.acl, &s->arena);
     }
     buffer_append(&s->items[item.kind], &item, sizeof item);
 }
@@ -138,6 +163,10 @@ static const char *quota_label(const struct spec_item *item, struct arena *a)
 const char *spec_label(const struct spec_item *item, struct arena *a)
 {
     const struct acl *acl = &item->acl;
+    if (item->kind == SPEC_ROLE) {
+        return arena_printf(a, "%s of role %s", acl->principal,
+                            spec_role(item));
+    }
     if (item->kind != SPEC_ACL) {
         return item->kind == SPEC_QUOTA ? quota_label(item, a) : item->name;
     }

@@ -1,5 +1,5 @@
-/* A set of topics, group settings, quotas, ACLs, users and schemas: either
- * those that a file declares, or those that a cluster has. Pure. */
+/* A set of topics, group settings, quotas, ACLs, roles, users and schemas:
+ * either those that a file declares, or those that a cluster has. Pure. */
 #ifndef TOOLS_COMMANDS_APPLY_SPEC_H
 #define TOOLS_COMMANDS_APPLY_SPEC_H
 
@@ -15,6 +15,7 @@ enum spec_kind {
     SPEC_GROUP,
     SPEC_QUOTA,
     SPEC_ACL,
+    SPEC_ROLE, /* an item is one member of a role */
     SPEC_USER,
     SPEC_SCHEMA,
     SPEC_KINDS
@@ -22,7 +23,7 @@ enum spec_kind {
 
 struct spec_section {
     const char *key, *noun;  /* "topics", "topic" */
-    enum config_scope scope; /* ACLs and schemas have none */
+    enum config_scope scope; /* ACLs, roles and schemas have none */
 };
 extern const struct spec_section spec_sections[SPEC_KINDS];
 
@@ -35,7 +36,7 @@ struct spec_setting {
 
 struct spec_item {
     enum spec_kind kind;
-    const char *name; /* unique within the kind; encoded for quotas and ACLs */
+    const char *name; /* unique within the kind; see spec_label */
     const char *file; /* NULL for an item of the cluster */
     int line;
     struct spec_setting *settings;
@@ -46,7 +47,8 @@ struct spec_item {
     struct uuid topic_id;
     const char *unmanaged; /* why the topic must be left alone, or NULL */
 
-    struct acl acl;
+    struct acl acl;   /* also of a membership */
+    bool role_as_user; /* written as "user: Role:NAME" */
     const char *password_file, *password_env, *password;
 
     /* A subject's schema, or in the registry its latest version. Its only
@@ -63,11 +65,18 @@ struct spec {
     struct buffer items[SPEC_KINDS];
     bool has_section[SPEC_KINDS];
     bool filtered; /* it has only the topics and groups that the user may see */
+    const char *no_roles; /* why the cluster has no roles, or NULL */
     size_t n_unread; /* skipped files and directories that may declare items */
     struct draft_set drafts; /* of a file's schemas, once they are loaded */
 };
 
 void spec_free(struct spec *s);
+/* Whether the item is stored as an ACL, as a membership is too. */
+bool spec_is_acl(const struct spec_item *item);
+/* The role of a membership or of an ACL, or NULL. */
+const char *spec_role(const struct spec_item *item);
+/* The name of the item for an ACL or a membership. */
+const char *spec_acl_name(const struct acl *acl, struct arena *a);
 /* Copies the item, but not its strings. It derives the name of an ACL. */
 void spec_add(struct spec *s, struct spec_item item);
 /* Sorts the items by name, as spec_find requires, and their settings by key. */

@@ -11,6 +11,7 @@
 #include "config/listeners.h"
 #include "metadata/limits.h"
 #include "metadata/security/acl_input.h"
+#include "metadata/security/roles.h"
 #include "registry/store/settings.h"
 #include "tools/commands/apply/spec.h"
 #include "tools/cli/units.h"
@@ -19,7 +20,7 @@
 #define NAME_BYTES_MAX INT16_MAX
 
 static const char *const top_keys[] = {"topics", "groups",  "quotas", "acls",
-                                       "users",  "schemas", NULL};
+                                       "roles", "users",  "schemas", NULL};
 static const char *const *const item_keys[SPEC_KINDS] = {
     [SPEC_TOPIC] = (const char *const[]){"name", "partitions",
                                          "replication-factor", "config", NULL},
@@ -27,10 +28,11 @@ static const char *const *const item_keys[SPEC_KINDS] = {
     [SPEC_QUOTA] =
         (const char *const[]){"user", "client-id", "ip", "config", NULL},
     [SPEC_ACL] =
-        (const char *const[]){"user", "principal", "topic", "group", "cluster",
+        (const char *const[]){"user", "role", "principal", "topic", "group", "cluster",
                               "transactional-id", "delegation-token",
                               "token-owner", "pattern", "operations",
                               "permission", "host", NULL},
+    [SPEC_ROLE] = (const char *const[]){"name", "members", NULL},
     [SPEC_USER] = (const char *const[]){"name", "password-file", "password-env",
                                         "mechanisms", NULL},
     [SPEC_SCHEMA] = (const char *const[]){"subject", "file", "schema", "type",
@@ -349,28 +351,31 @@ static bool read_resource(struct document *d, const struct element *map,
     return n == 1;
 }
 
-/* With `user`, the rules of `flotilla acl` apply. With `principal`, the ACL is
- * taken exactly as written, like one from Kafka's tools. */
+/* With `user` or `role`, the rules of `flotilla acl` apply. With `principal`,
+ * the ACL is taken exactly as written, like one from Kafka's tools. */
 static bool read_acl(struct document *d, const struct element *map,
                      struct acl *acl)
 {
     const struct element *pattern = element_member(map, "pattern");
     char *user = read_text(d, map, "user", ACL_TEXT_MAX);
+    char *role = read_text(d, map, "role", ACL_TEXT_MAX);
     char *principal = read_text(d, map, "principal", ACL_TEXT_MAX);
     char *host = read_text(d, map, "host", ACL_TEXT_MAX);
-    acl->principal = user != NULL ? user : principal;
+    acl->principal = role != NULL ? arena_printf(d->arena, PRINCIPAL_ROLE "%s",
+                                                 acl_input_role(role))
+                     : user != NULL ? user : principal;
     acl->host = host != NULL ? host : "*";
     acl->pattern = read_word(d, pattern, patterns);
     acl->permission =
         read_word(d, element_member(map, "permission"), permissions);
-    if ((user == NULL) == (principal == NULL)) {
+    if ((user != NULL) + (role != NULL) + (principal != NULL) != 1) {
         return document_fail(d, map->line,
-                             "An ACL needs either a user or a principal.");
+                             "An ACL needs either a user, a role or a principal.");
     }
     if (!read_resource(d, map, acl)) {
         return false;
     }
-    const char *why = user != NULL ? acl_input_read(acl, d->arena) : NULL;
+    const char *why = principal == NULL ? acl_input_read(acl, d->arena) : NULL;
     if (principal != NULL &&
         (pattern == NULL || strchr(principal, ':') == NULL)) {
         why =
@@ -399,9 +404,48 @@ static void add_acls(struct spec *s, struct document *d,
     if (!read_acl(d, map, &item.acl) || d->error_line != 0) {
         return;
     }
+    item.role_as_user =
+        element_member(map, "user") != NULL && spec_role(&item) != NULL;
     for (const struct acl_word *w = acl_operations; w->text != NULL; w++) {
-        if (set >> w->number & 1) {
-            item.acl.operation = (uint8_t)w->number;
+        item.acl.operation = (uint8_t)w->number;
+        if ((set >> w->number & 1) == 0) {
+            continue;
+        }
+        if (acl_is_membership(&item.acl)) {
+            document_fail(d, map->line,
+                          "This ACL would add a member to a role. List the "
+                          "member below \"roles:\" instead.");
+            return;
+        }
+        spec_add(s, item);
+    }
+}
+
+static void add_members(struct spec *s, struct document *d,
+                        const struct element *map, struct spec_item item)
+{
+    const char *role = read_name(d, map, ACL_TEXT_MAX);
+    const struct element *list = element_member(map, "members");
+    if (list == NULL || list->null) {
+        document_fail(d, map->line,
+                      "A role needs a list of members, such as [alice, "
+                      "Group:Finance], or [] for none.");
+        return;
+    }
+    if (!expect(d, list, ELEMENT_LIST)) {
+        return;
+    }
+    for (const struct element *e = list->first; e != NULL && d->error_line == 0;
+         e = e->next) {
+        const char *why =
+            e->type == ELEMENT_TEXT
+                ? acl_input_member(role, e->text, &item.acl, d->arena)
+                : "A member is NAME, User:NAME or Group:NAME, without a space "
+                  "after the colon.";
+        item.line = e->line;
+        if (why != NULL) {
+            document_fail(d, e->line, "%s", why);
+        } else {
             spec_add(s, item);
         }
     }
@@ -493,8 +537,8 @@ static void add_entry(struct spec *s, struct document *d, enum spec_kind kind,
                       const struct element *map)
 {
     struct spec_item item = {.kind = kind, .file = d->file, .line = map->line};
-    if (kind == SPEC_ACL) {
-        add_acls(s, d, map, item);
+    if (spec_is_acl(&item)) {
+        (kind == SPEC_ACL ? add_acls : add_members)(s, d, map, item);
         return;
     }
     if (kind == SPEC_TOPIC) {
@@ -516,7 +560,7 @@ static void add_section(struct spec *s, struct document *d, enum spec_kind kind)
 {
     const struct element *list =
         element_member(d->root, spec_sections[kind].key);
-    size_t max = kind == SPEC_ACL ? LIMIT_ACLS : SECTION_ITEMS_MAX;
+    size_t max = kind == SPEC_ACL || kind == SPEC_ROLE ? LIMIT_ACLS : SECTION_ITEMS_MAX;
     if (list == NULL || list->null || !expect(d, list, ELEMENT_LIST)) {
         return;
     }
@@ -527,7 +571,7 @@ static void add_section(struct spec *s, struct document *d, enum spec_kind kind)
         add_entry(s, d, kind, e);
         if (spec_count(s, kind) > max) {
             document_fail(d, e->line, "The file has more than %zu %s.", max,
-                          list->key);
+                          kind == SPEC_ROLE ? "members" : list->key);
         }
     }
 }
@@ -553,8 +597,8 @@ static const char *place_of(const struct document *d,
                                                 item->line, item->file);
 }
 
-/* Overlapping ACL entries are harmless. Any other repeated entry is an error.
- */
+/* Overlapping entries of ACLs and roles are harmless. Any other repeated entry
+ * is an error. */
 static void remove_duplicates(struct spec *s, struct document *d,
                               enum spec_kind kind)
 {
@@ -565,7 +609,7 @@ static void remove_duplicates(struct spec *s, struct document *d,
             kept > 0 ? spec_at(s, kind, kept - 1) : NULL;
         if (last == NULL || strcmp(last->name, item->name) != 0) {
             *spec_at(s, kind, kept++) = *item;
-        } else if (kind != SPEC_ACL) {
+        } else if (!spec_is_acl(item)) {
             order_items(d, &last, &item);
             document_fail(d, item->line,
                           "Duplicate %s %.250s: it is already on %s.",
@@ -626,13 +670,31 @@ bool spec_parse(struct spec *s, const char *file, const char *text, size_t size,
 }
 
 /* ---- recognizing a file -------------------------------------------------- */
+/* Other tools' files have `roles` and `rules` too, so roles count only with
+ * members. */
+static bool has_members(const struct element *list)
+{
+    for (const struct element *e = list->first; e != NULL; e = e->next) {
+        if (e->type == ELEMENT_MAP && element_member(e, "members") != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_roles_key(const char *key)
+{
+    return strcmp(key, spec_sections[SPEC_ROLE].key) == 0;
+}
+
 static bool resembles_section(const struct element *e)
 {
     bool has_entries = e->type == ELEMENT_LIST && e->first != NULL &&
                        e->first->type == ELEMENT_MAP;
     for (const char *const *key = top_keys; *key != NULL; key++) {
-        if (strcasecmp(e->key, *key) == 0 ||
-            (has_entries && edit_distance(e->key, *key) <= 2)) {
+        if ((strcasecmp(e->key, *key) == 0 ||
+             (has_entries && edit_distance(e->key, *key) <= 2)) &&
+            (!is_roles_key(*key) || has_members(e))) {
             return true;
         }
     }
@@ -657,7 +719,9 @@ enum spec_likeness spec_likeness(const char *text, size_t size)
     enum spec_likeness result = SPEC_UNLIKELY;
     if (!document_parse(&d, text, size)) {
         for (const char *const *key = top_keys; *key != NULL; key++) {
-            if (memmem(text, size, *key, strlen(*key)) != NULL) {
+            if (memmem(text, size, *key, strlen(*key)) != NULL &&
+                (!is_roles_key(*key) ||
+                 memmem(text, size, "members", strlen("members")) != NULL)) {
                 result = SPEC_POSSIBLE;
             }
         }

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/utf8.h"
 #include "metadata/security/acl_input.h"
+#include "metadata/security/roles.h"
 #include "tools/commands/apply/spec.h"
 
 /* Integers in this file are libyaml's node ids. */
@@ -14,6 +15,8 @@ struct writer {
     struct arena arena;
     const struct spec_item *last_acl;
     int operations; /* the list in the entry of last_acl */
+    const char *last_role;
+    int members; /* the list in the entry of last_role */
 };
 
 static bool is_text(const char *text)
@@ -26,6 +29,11 @@ bool spec_is_writable(const struct spec_item *item, struct arena *a)
     const char *names[SPEC_QUOTA_PARTS] = {0};
     bool ok = is_text(item->name) &&
               (item->kind != SPEC_ACL || item->acl.host[0] != '\0');
+    if (item->kind == SPEC_ROLE) {
+        struct acl again;
+        ok = ok && acl_input_member(item->acl.name, item->acl.principal, &again,
+                                    a) == NULL;
+    }
     if (item->kind == SPEC_QUOTA) {
         spec_quota_names(item, a, names);
         ok = strstr(item->name, "%00") == NULL;
@@ -123,7 +131,15 @@ static void put_settings(struct writer *w, int map,
     }
 }
 
-/* Uses the short form with `user` if reading that gives the same ACL again. */
+/* A name with a colon keeps its prefix, so that no part of it reads as one. */
+static int role_name(struct writer *w, const char *principal)
+{
+    const char *name = acl_input_role(principal);
+    return string(w, strchr(name, ':') != NULL ? principal : name);
+}
+
+/* Uses the short form with `user` or `role` if reading that gives the same ACL
+ * again. */
 static void put_acl(struct writer *w, int map, const struct acl *acl)
 {
     bool prefixed = acl->pattern == ACL_PREFIXED,
@@ -137,8 +153,12 @@ static void put_acl(struct writer *w, int map, const struct acl *acl)
     bool is_short = acl_input_read(&again, &w->arena) == NULL &&
                     again.pattern == acl->pattern &&
                     strcmp(again.principal, acl->principal) == 0;
-    put(w, map, is_short ? "user" : "principal",
-        string(w, is_short ? acl_user(acl) : acl->principal));
+    if (is_short && principal_name(acl->principal, PRINCIPAL_ROLE) != NULL) {
+        put(w, map, "role", role_name(w, acl->principal));
+    } else {
+        put(w, map, is_short ? "user" : "principal",
+            string(w, is_short ? acl_user(acl) : acl->principal));
+    }
     put(w, map, spec_resource_key(acl->resource),
         cluster ? scalar(w, "true", false)
                 : string(w, is_short ? name : acl->name));
@@ -166,6 +186,18 @@ static void push_acl(struct writer *w, int list, const struct spec_item *item)
     w->last_acl = item;
     push(w, w->operations,
          string(w, acl_word(acl_operations, item->acl.operation)));
+}
+
+static void push_member(struct writer *w, int list, const struct spec_item *item)
+{
+    if (w->last_role == NULL || strcmp(w->last_role, item->acl.name) != 0) {
+        int map = push(w, list, new_map(w));
+        put(w, map, "name", role_name(w, item->acl.name));
+        w->members =
+            put(w, map, "members", new_list(w, YAML_BLOCK_SEQUENCE_STYLE));
+    }
+    w->last_role = item->acl.name;
+    push(w, w->members, string(w, item->acl.principal));
 }
 
 static void put_entity(struct writer *w, int map, const struct spec_item *item)
@@ -217,8 +249,8 @@ static void put_schema(struct writer *w, int map, const struct spec_item *item)
 
 static void push_item(struct writer *w, int list, const struct spec_item *item)
 {
-    if (item->kind == SPEC_ACL) {
-        push_acl(w, list, item);
+    if (spec_is_acl(item)) {
+        (item->kind == SPEC_ACL ? push_acl : push_member)(w, list, item);
         return;
     }
     int map = push(w, list, new_map(w));

@@ -9,6 +9,10 @@
 {{- range $section, $entries := set (pick .Values "topics" "groups" "acls" "quotas") "users" $users }}
   {{- $_ := set $file $section ($entries | default list) }}
 {{- end }}
+{{- /* Images up to 0.5.0 reject this section, even if it is empty. */}}
+{{- with .Values.roles }}
+  {{- $_ := set $file "roles" . }}
+{{- end }}
 apiVersion: v1
 kind: ConfigMap
 metadata: {{- include "flotilla.metadata" (list . "-configure") | nindent 2 }}

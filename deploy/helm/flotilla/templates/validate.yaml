@@ -12,8 +12,8 @@
 {{- if and .auth.enabled (not (and .tls.enabled .auth.adminSecretName)) }}
   {{- fail "auth.enabled needs tls.enabled and auth.adminSecretName." }}
 {{- end }}
-{{- if and (not .auth.enabled) (or .acls .auth.adminSecretName) }}
-  {{- fail "acls and auth.adminSecretName have no effect without auth.enabled." }}
+{{- if and (not .auth.enabled) (or .acls .roles .auth.adminSecretName) }}
+  {{- fail "acls, roles and auth.adminSecretName have no effect without auth.enabled." }}
 {{- end }}
 {{- range .users }}
   {{- if and $.Values.auth.enabled (eq .name "admin") }}
@@ -40,7 +40,7 @@
     {{- fail "gateway.host must be one host name or IP address that clients can connect to, without a scheme or port." }}
   {{- end }}
 {{- end }}
-{{- range $section, $entries := pick . "topics" "groups" "acls" "quotas" }}
+{{- range $section, $entries := pick . "topics" "groups" "acls" "roles" "quotas" }}
   {{- range $i, $entry := $entries }}
     {{- range $key, $value := omit $entry "partitions" "replication-factor" "config" "cluster" "operations" }}
       {{- /* Helm has already turned 0123 into 83, and no into false. */}}
