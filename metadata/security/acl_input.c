@@ -54,7 +54,7 @@ static bool is_wildcard(const struct acl *acl)
     return acl->pattern == ACL_LITERAL && strcmp(acl->name, "*") == 0;
 }
 
-#define USE_A_ROLE                                                          \
+#define USE_A_ROLE                                                            \
     "To give a group access, add it to a role (flotilla role add), and name " \
     "Role:NAME in the ACL."
 
@@ -196,9 +196,9 @@ const char *acl_input_read(struct acl *acl, struct arena *a)
                             noun, strlen(user), ACL_TEXT_MAX - TYPE_SIZE);
     }
     if (miscased || is_padded(user)) {
-        return arena_printf(a, "%s Specify exactly %s.",
-                            why_misleading(user, true, a),
-                            has_type(acl->principal) ? "NAME or User:NAME" : "Role:NAME");
+        return arena_printf(
+            a, "%s Specify exactly %s.", why_misleading(user, true, a),
+            has_type(acl->principal) ? "NAME or User:NAME" : "Role:NAME");
     }
     return why_unmatchable(acl, a);
 }
@@ -214,9 +214,9 @@ const char *acl_input_member(const char *role, const char *member,
 {
     bool typed =
         has_type(member) || principal_name(member, PRINCIPAL_GROUP) != NULL;
-    *out = role_membership(acl_input_role(role),
-                           arena_printf(a, "%s%s", typed ? "" : TYPE, member),
-                           a);
+    *out =
+        role_membership(acl_input_role(role),
+                        arena_printf(a, "%s%s", typed ? "" : TYPE, member), a);
     const char *name = strchr(out->principal, ':') + 1;
     if (strlen(out->name) > ACL_TEXT_MAX ||
         strlen(out->principal) > ACL_TEXT_MAX) {

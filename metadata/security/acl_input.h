@@ -13,8 +13,8 @@ const char *acl_user(const struct acl *acl);
 /* Prepends "User:" to `user`, unless it begins with "User:" or "Role:". */
 char *acl_input_principal(const char *user, struct arena *a);
 /* Turns typed text into the ACL that it means: the principal is a user or a
- * role, and a name that ends with * is a prefix. Returns NULL, or a sentence that says why
- * this ACL must not be created. */
+ * role, and a name that ends with * is a prefix. Returns NULL, or a sentence
+ * that says why this ACL must not be created. */
 const char *acl_input_read(struct acl *acl, struct arena *a);
 /* The name of a role that was typed as NAME or Role:NAME. */
 const char *acl_input_role(const char *role);

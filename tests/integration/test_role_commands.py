@@ -142,7 +142,7 @@ def test_bad_input(admin: Admin) -> None:
         "role add r": "1 to 10000 members",
         "role add role:r a": "Invalid role",
         "role add User:a r": "Invalid role",
-        "role add '' a": "must not be empty",
+        "role add Role: a": "must not be empty",
         "role add '*' a": "must not be empty or *",
         "role add 'r ' a": "white space",
         "role add r a group:g": "Invalid member",
@@ -216,7 +216,8 @@ acls:
     assert decide("ANONYMOUS", "Summer", 0) == (None, None, ["interns"])
     assert decide("Role:billing", "", 0) == ("billing", [], ["billing"])
     assert admin.run("acl test bob read topic:pay --group Finance") == (
-        "yes: allow Role:billing read topic:pay from *\nGroup:Finance is a member of role billing.\n"
+        "yes: allow Role:billing read topic:pay from *\n"
+        "Group:Finance is a member of role billing.\n"
     )
 
 
@@ -333,7 +334,7 @@ def test_kafka_acls_manages_roles(admin: Admin) -> None:
 
 @pytest.mark.slow
 def test_an_upgrade_from_0_5_0(build: str, port: int) -> None:
-    cluster = Members(build, 3, port, SECURE)
+    cluster = Members(build, 3, port, SECURE, dev=False)
     new = cluster.binary
     old = os.path.join(ROOT, release(os.path.relpath(build, ROOT), "0.5.0"), "flotilla")
     cluster.binaries = dict.fromkeys(cluster.ports, old)

@@ -3,7 +3,6 @@
 #include "metadata/image/features.h"
 #include "schema/api_versions.h"
 #include "tools/client/request.h"
-#include "tools/version.h"
 
 #define VERSION 3 /* the first that reports features */
 
@@ -34,7 +33,7 @@ int role_support_query(const struct cli *cli, const char **why_not)
                                         .patient = true};
     const struct api_versions_request in = {
         .client_software_name = WIRE_STR("flotilla"),
-        .client_software_version = WIRE_STR(FLOTILLA_RELEASE)};
+        .client_software_version = WIRE_STR("1")};
     struct api_versions_response out = {0};
     int status;
     if (client_meet(cli, &status) && !client_request(&call, &in, NULL, &out)) {

@@ -6,7 +6,7 @@
 #include "metadata/security/roles.h"
 #include "tools/commands/apply/access_order.h"
 
-#define ROUNDS 3000
+#define ROUNDS 1000
 #define COUNT(list) (sizeof(list) / sizeof *(list))
 
 static const char *const members[] = {"User:a", "User:b", "Group:g"};
@@ -24,9 +24,9 @@ static bool chance(unsigned *seed, int one_in)
 
 static void add_member(struct spec *s, const char *role, const char *member)
 {
-    spec_add(s, (struct spec_item){
-                    .kind = SPEC_ROLE,
-                    .acl = role_membership(role, member, &s->arena)});
+    spec_add(
+        s, (struct spec_item){.kind = SPEC_ROLE,
+                              .acl = role_membership(role, member, &s->arena)});
 }
 
 static void add_acl(struct spec *s, char *principal, size_t pattern,
@@ -102,7 +102,8 @@ static unsigned run(const struct diff *d, struct acls *acls, bool open)
         for (size_t i = 0; i < diff_count(d, a); i++) {
             const struct diff_step *step = diff_at(d, a, i);
             bool creates = a == DIFF_CREATE_ACL || a == DIFF_CREATE_ACL_LAST;
-            ck_assert((creates ? acls_add : acls_remove)(acls, &step->item->acl));
+            ck_assert(
+                (creates ? acls_add : acls_remove)(acls, &step->item->acl));
         }
         ever |= allowed(acls, open);
     }

@@ -11,7 +11,10 @@ struct capacity {
 };
 
 static const struct capacity acls = {
-    "ACLs", LIMIT_ACLS, {DIFF_DELETE_ACL_FIRST, DIFF_CREATE_ACL, DIFF_DELETE_ACL, DIFF_CREATE_ACL_LAST, DIFF_ACTIONS}};
+    "ACLs",
+    LIMIT_ACLS,
+    {DIFF_DELETE_ACL_FIRST, DIFF_CREATE_ACL, DIFF_DELETE_ACL,
+     DIFF_CREATE_ACL_LAST, DIFF_ACTIONS}};
 static const struct capacity configured = {
     "groups, quotas and users with settings",
     LIMIT_CONFIG_RESOURCES,
@@ -65,7 +68,9 @@ static int check(const struct cli *cli, const struct diff *d,
 int capacity_check(const struct cli *cli, const struct diff *d)
 {
     size_t used = 0;
-    int status = check(cli, d, &acls, spec_count(d->current, SPEC_ACL) + spec_count(d->current, SPEC_ROLE));
+    int status = check(
+        cli, d, &acls,
+        spec_count(d->current, SPEC_ACL) + spec_count(d->current, SPEC_ROLE));
     if (status != EXIT_DONE || !creates_any(d, &configured)) {
         return status;
     }

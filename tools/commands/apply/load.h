@@ -11,9 +11,9 @@
 int spec_load_file(const struct cli *cli, struct spec *s);
 /* Reads the sections that s->has_section selects, except schemas, with every
  * change that was committed before the call. The ACL section includes the
- * roles, and is cleared if there is no authorizer. Fails if the user may not read all that `file` declares. If
- * `file` is NULL, it clears the sections that are denied, and returns
- * EXIT_PARTLY. */
+ * roles, and is cleared if there is no authorizer. Fails if the user may not
+ * read all that `file` declares. If `file` is NULL, it clears the sections that
+ * are denied, and returns EXIT_PARTLY. */
 int spec_load_cluster(const struct cli *cli, const struct spec *file,
                       struct spec *s);
 /* Counts the groups, quotas and users that have settings, and that the user may

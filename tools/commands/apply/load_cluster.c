@@ -108,7 +108,9 @@ static int read_section(const struct cli *cli, struct spec *s,
 
 static void add_acl(void *spec, const struct acl *acl)
 {
-    spec_add(spec, (struct spec_item){.kind = acl_is_membership(acl) ? SPEC_ROLE : SPEC_ACL, .acl = *acl});
+    spec_add(spec, (struct spec_item){
+                       .kind = acl_is_membership(acl) ? SPEC_ROLE : SPEC_ACL,
+                       .acl = *acl});
 }
 
 /* The catalog has no ACLs, but a request for an empty page makes the broker
@@ -126,8 +128,8 @@ static int read_acls(const struct cli *cli, struct spec *s)
     do {
         status = read_page(cli, &barrier, &page);
     } while (status == EXIT_DONE &&
-             admin_call(cli, API_DESCRIBE_ACLS, ACL_API_VERSION, NOT_READ, &in, NULL, &out,
-                        &status) &&
+             admin_call(cli, API_DESCRIBE_ACLS, ACL_API_VERSION, NOT_READ, &in,
+                        NULL, &out, &status) &&
              client_lost_response());
     if (status == EXIT_DONE && out.error_code == KAFKA_SECURITY_DISABLED) {
         s->has_section[SPEC_ACL] = false;
@@ -140,7 +142,8 @@ static int read_acls(const struct cli *cli, struct spec *s)
     } else if (status == EXIT_DONE) {
         acl_each_described(&out, &s->arena, add_acl, s);
         status = role_support_query(cli, &s->no_roles);
-        /* Until the upgrade is finalized, 0.5.0 must be able to read an export. */
+        /* Until the upgrade is finalized, 0.5.0 must be able to read an export.
+         */
         s->has_section[SPEC_ROLE] =
             s->no_roles == NULL || spec_count(s, SPEC_ROLE) > 0;
     }

@@ -223,7 +223,8 @@ static size_t report_unread(const struct cli *cli, const struct spec *s,
     return u.n;
 }
 
-static void warn_of_acls(const struct cli *cli, struct spec *s, enum spec_kind kind)
+static void warn_of_acls(const struct cli *cli, struct spec *s,
+                         enum spec_kind kind)
 {
     for (size_t i = 0; i < spec_count(s, kind); i++) {
         const struct spec_item *item = spec_at(s, kind, i);

@@ -112,7 +112,8 @@ static bool loses(const struct trial *t, struct access from, struct access to)
 {
     return t->has_groups
                ? (from.allowed & ~to.allowed) != 0 ||
-                     (to.denied & ~from.denied) != 0 || (from.super && !to.super)
+                     (to.denied & ~from.denied) != 0 ||
+                     (from.super && !to.super)
                : from.allowed == ALL_NEEDED && to.allowed != ALL_NEEDED;
 }
 
@@ -144,7 +145,8 @@ static void try_identity(struct trial *t, const char *principal,
 
 static void try_members(struct trial *t, const char *network)
 {
-    for (int state = 0; t->user == NULL && state < STATES; state += STATES - 1) {
+    for (int state = 0; t->user == NULL && state < STATES;
+         state += STATES - 1) {
         const struct memberships *all = &t->states[state].memberships;
         for (int i = 0; i < all->n; i++) {
             try_identity(t, all->list[i].member, network);

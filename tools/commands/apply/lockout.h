@@ -8,8 +8,8 @@
 
 /* Marks a certain lockout as a step's error, and a possible one as its risk.
  * It is also an error if a resource would be open to everyone between two
- * steps. Returns an exit status, which is a failure only if the check could not be
- * made. */
+ * steps. Returns an exit status, which is a failure only if the check could not
+ * be made. */
 int lockout_check(const struct cli *cli, struct diff *d);
 
 #endif

@@ -47,7 +47,7 @@ struct spec_item {
     struct uuid topic_id;
     const char *unmanaged; /* why the topic must be left alone, or NULL */
 
-    struct acl acl;   /* also of a membership */
+    struct acl acl;    /* also of a membership */
     bool role_as_user; /* written as "user: Role:NAME" */
     const char *password_file, *password_env, *password;
 

@@ -19,8 +19,8 @@
 #define SECTION_ITEMS_MAX 200000
 #define NAME_BYTES_MAX INT16_MAX
 
-static const char *const top_keys[] = {"topics", "groups",  "quotas", "acls",
-                                       "roles", "users",  "schemas", NULL};
+static const char *const top_keys[] = {"topics", "groups", "quotas",  "acls",
+                                       "roles",  "users",  "schemas", NULL};
 static const char *const *const item_keys[SPEC_KINDS] = {
     [SPEC_TOPIC] = (const char *const[]){"name", "partitions",
                                          "replication-factor", "config", NULL},
@@ -28,8 +28,8 @@ static const char *const *const item_keys[SPEC_KINDS] = {
     [SPEC_QUOTA] =
         (const char *const[]){"user", "client-id", "ip", "config", NULL},
     [SPEC_ACL] =
-        (const char *const[]){"user", "role", "principal", "topic", "group", "cluster",
-                              "transactional-id", "delegation-token",
+        (const char *const[]){"user", "role", "principal", "topic", "group",
+                              "cluster", "transactional-id", "delegation-token",
                               "token-owner", "pattern", "operations",
                               "permission", "host", NULL},
     [SPEC_ROLE] = (const char *const[]){"name", "members", NULL},
@@ -363,14 +363,15 @@ static bool read_acl(struct document *d, const struct element *map,
     char *host = read_text(d, map, "host", ACL_TEXT_MAX);
     acl->principal = role != NULL ? arena_printf(d->arena, PRINCIPAL_ROLE "%s",
                                                  acl_input_role(role))
-                     : user != NULL ? user : principal;
+                     : user != NULL ? user
+                                    : principal;
     acl->host = host != NULL ? host : "*";
     acl->pattern = read_word(d, pattern, patterns);
     acl->permission =
         read_word(d, element_member(map, "permission"), permissions);
     if ((user != NULL) + (role != NULL) + (principal != NULL) != 1) {
-        return document_fail(d, map->line,
-                             "An ACL needs either a user, a role or a principal.");
+        return document_fail(
+            d, map->line, "An ACL needs either a user, a role or a principal.");
     }
     if (!read_resource(d, map, acl)) {
         return false;
@@ -560,7 +561,8 @@ static void add_section(struct spec *s, struct document *d, enum spec_kind kind)
 {
     const struct element *list =
         element_member(d->root, spec_sections[kind].key);
-    size_t max = kind == SPEC_ACL || kind == SPEC_ROLE ? LIMIT_ACLS : SECTION_ITEMS_MAX;
+    size_t max =
+        kind == SPEC_ACL || kind == SPEC_ROLE ? LIMIT_ACLS : SECTION_ITEMS_MAX;
     if (list == NULL || list->null || !expect(d, list, ELEMENT_LIST)) {
         return;
     }

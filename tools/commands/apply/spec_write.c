@@ -188,7 +188,8 @@ static void push_acl(struct writer *w, int list, const struct spec_item *item)
          string(w, acl_word(acl_operations, item->acl.operation)));
 }
 
-static void push_member(struct writer *w, int list, const struct spec_item *item)
+static void push_member(struct writer *w, int list,
+                        const struct spec_item *item)
 {
     if (w->last_role == NULL || strcmp(w->last_role, item->acl.name) != 0) {
         int map = push(w, list, new_map(w));

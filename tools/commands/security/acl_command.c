@@ -54,11 +54,12 @@ const struct cli_option acl_test_options[] = {
     CLI_OUTPUT_OPTION,
     CLI_WAIT_OPTION,
     {0}};
-#define WORDS                                                                  \
-    "USER is a name, Role:NAME for a role's members, or '*' for everyone.\n" \
-    "OPERATION is read, write, create, delete, alter, describe,\n" \
-    "describe-configs, alter-configs, cluster-action, idempotent-write or all;\n" \
-    "Kafka's spellings, such as DescribeConfigs, work too.\n" \
+#define WORDS                                                                 \
+    "USER is a name, Role:NAME for a role's members, or '*' for everyone.\n"  \
+    "OPERATION is read, write, create, delete, alter, describe,\n"            \
+    "describe-configs, alter-configs, cluster-action, idempotent-write or "   \
+    "all;\n"                                                                  \
+    "Kafka's spellings, such as DescribeConfigs, work too.\n"                 \
     "RESOURCE is topic:NAME, group:NAME, transactional-id:NAME or cluster.\n" \
     "A NAME that ends with * is a prefix.\n"
 const char acl_more[] = WORDS
@@ -246,7 +247,8 @@ static int add(struct cli *cli, enum acl_permission permission)
                  "%s Use `flotilla acl test` to check the user's permissions.",
                  warning);
     }
-    if (status == EXIT_DONE && call(cli, API_CREATE_ACLS, &request, NULL, &response, &status)) {
+    if (status == EXIT_DONE &&
+        call(cli, API_CREATE_ACLS, &request, NULL, &response, &status)) {
         if (response.n_results != 1) {
             status = cli_fail(cli, EXIT_FAILED,
                               "The broker's CreateAcls response is incomplete. "

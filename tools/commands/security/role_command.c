@@ -103,8 +103,8 @@ static void read_members(struct role_call *c)
         struct acl acl;
         const char *why = acl_input_member(
             cli_argument(c->cli, 0), cli_argument(c->cli, i), &acl, &c->arena);
-        if (why != NULL && !(acl_is_membership(&acl) &&
-                             acls_have(&c->stored, &acl))) {
+        if (why != NULL &&
+            !(acl_is_membership(&acl) && acls_have(&c->stored, &acl))) {
             cli_usage(c->cli, "%s", why);
         }
         if (acls_add(&seen, &acl)) {
@@ -517,8 +517,7 @@ int role_describe_run(struct cli *cli)
 /* ---- delete -------------------------------------------------------------- */
 static void print_deleted(const struct role_call *c)
 {
-    json_t *rows = json_array(), *risks = json_array(),
-           *clients = json_array();
+    json_t *rows = json_array(), *risks = json_array(), *clients = json_array();
     output_deleted(rows, "role", c->name, !cli_has(c->cli, "dry-run"));
     json_t *row = json_array_get(rows, 0);
     json_object_set_new(row, "members", member_names(c));
