@@ -12,6 +12,7 @@
 /* This leaves space for the number of the others, and for a gap. */
 #define WARNINGS_MAX (LIMIT_REST_WARNINGS - 2)
 #define WARNING_BYTES 400
+#define TOO_LARGE "The request is too large to be checked for warnings."
 
 void rest_warn(struct rest_call *call, struct wire_str message)
 {
@@ -36,6 +37,9 @@ static void on_preview(struct route_call *preview,
     int n = 0;
     if (r == NULL) {
         return;
+    }
+    if (r->error_code != KAFKA_NONE) {
+        rest_warn(call, WIRE_STR(TOO_LARGE));
     }
     for (int i = 0; i < r->n_results; i++) {
         for (int k = 0; k < r->results[i].n_risks; k++) {
@@ -62,8 +66,12 @@ void rest_submit_preview(struct rest_call *call, struct route_session *session,
 {
     struct preview_changes_request in = {.timeout_ms = TIMEOUT_MS};
     struct arena arena = {0};
+    if (!preview_covers_api(api_key)) {
+        return;
+    }
     /* A larger request would take too long to translate. */
-    if (!preview_covers_api(api_key) || call->body.size > BODY_MAX) {
+    if (call->body.size > BODY_MAX) {
+        rest_warn(call, WIRE_STR(TOO_LARGE));
         return;
     }
     (void)preview_from_request(api_key, request, &arena, &in);

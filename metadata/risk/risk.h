@@ -110,6 +110,9 @@ void risk_of_schema_deletion(struct risks *out, bool permanent);
  * are known to deny access to resources without ACLs. */
 void risk_of_acl_removal(struct risks *out, const struct acl *acl,
                          const struct acls *remaining);
+/* The worst case, if the ACLs cannot be read. `open`: every user has access to
+ * a resource without ACLs, or that is unknown too. */
+void risk_of_unread_acl_removal(struct risks *out, bool may_be_deny, bool open);
 /* For a topic's records that return under another name. `acls` is NULL if they
  * are unknown. `open`: every user may read a topic that has no ACL. */
 void risk_of_new_name(struct risks *out, const struct acls *acls, bool open,

@@ -22,13 +22,31 @@ static bool uncovers(const struct acl *acl, const struct acls *remaining,
     return !acls_decide(remaining, &q).about;
 }
 
+static void report_deny_removal(struct risks *out)
+{
+    risk_add(out, RISK_ACCESS, NULL,
+             "Removing a Deny grants this permission at once, if another ACL "
+             "allows it.");
+}
+
+void risk_of_unread_acl_removal(struct risks *out, bool may_be_deny, bool open)
+{
+    if (may_be_deny) {
+        report_deny_removal(out);
+    }
+    if (open) {
+        risk_add(out, RISK_ACCESS, NULL,
+                 "This may be the resource's last ACL. With "
+                 "allow.everyone.if.no.acl.found=true, every user then gets "
+                 "full access to it.");
+    }
+}
+
 void risk_of_acl_removal(struct risks *out, const struct acl *acl,
                          const struct acls *remaining)
 {
     if (acl->permission == ACL_DENY) {
-        risk_add(out, RISK_ACCESS, NULL,
-                 "Removing a Deny grants this permission at once, if another "
-                 "ACL allows it.");
+        report_deny_removal(out);
     }
     if (remaining != NULL && uncovers(acl, remaining, out->arena)) {
         risk_add(out, RISK_ACCESS, NULL,
@@ -143,7 +161,7 @@ void risk_of_new_name(struct risks *out, const struct acls *acls, bool open,
     struct renaming r = {.from = from,
                          .to = to,
                          .open = open,
-                         .relevant = {list, 0, RELEVANT_MAX},
+                         .relevant = {.list = list, .capacity = RELEVANT_MAX},
                          .users = {""},
                          .hosts = {"*"},
                          .n_users = 1,

@@ -46,19 +46,34 @@ static bool to_acl(const struct preview_changes_request_acl *in,
     return acl_is_whole(out);
 }
 
+static const char *label_of(const struct acl *acl, struct arena *arena)
+{
+    return arena_printf(arena, "%s %s %s:%s%s", acl->principal,
+                        acl_word(acl_operations, acl->operation),
+                        acl_word(acl_resources, acl->resource), acl->name,
+                        acl->pattern == ACL_PREFIXED ? "*" : "");
+}
+
+/* `acl` is NULL for a filter. */
+static void assess_unread(struct preview *p, struct preview_change *c,
+                          const struct acl *acl)
+{
+    struct arena arena = {0};
+    struct risks risks = {.arena = &arena};
+    risk_of_unread_acl_removal(&risks, c->in->acl->permission_type != ACL_ALLOW,
+                               p->acls->open);
+    preview_add_risks(p, c, "acl", acl != NULL ? label_of(acl, &arena) : "",
+                      risks.first);
+    arena_free(&arena);
+}
+
 static void assess_removal(struct preview *p, struct preview_change *c,
                            const struct acl *acl, const struct acls *remaining)
 {
     struct arena arena = {0};
     struct risks risks = {.arena = &arena};
     risk_of_acl_removal(&risks, acl, remaining);
-    preview_add_risks(
-        p, c, "acl",
-        arena_printf(&arena, "%s %s %s:%s%s", acl->principal,
-                     acl_word(acl_operations, acl->operation),
-                     acl_word(acl_resources, acl->resource), acl->name,
-                     acl->pattern == ACL_PREFIXED ? "*" : ""),
-        risks.first);
+    preview_add_risks(p, c, "acl", label_of(acl, &arena), risks.first);
     arena_free(&arena);
 }
 
@@ -137,14 +152,18 @@ static void mark_removed(struct preview *p)
     struct preview_change *c = preview_next_change(p, PREVIEW_REMOVE_ACL);
     struct arena arena = {0};
     struct acl acl;
+    bool whole = c != NULL && to_acl(c->in->acl, &arena, &acl);
     if (c == NULL) {
         p->next = collect_remaining;
-    } else if (!to_acl(c->in->acl, &arena, &acl)) {
-        mark_matches(s, c);
     } else if (!s->listed) {
-        assess_removal(p, c, &acl, NULL);
+        assess_unread(p, c, whole ? &acl : NULL);
+    } else if (!whole) {
+        mark_matches(s, c);
     } else if (acls_have(&s->all, &acl)) {
         s->removed_by[acls_index(&s->all, &acl)] = c;
+    } else {
+        /* The ACL does not exist, or the broker is behind. */
+        c->out->incomplete = s->open || acl.permission == ACL_DENY;
     }
     arena_free(&arena);
 }

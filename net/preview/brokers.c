@@ -74,6 +74,7 @@ static void assess(struct preview *p)
         return;
     }
     if (impact == NULL || error != KAFKA_NONE) {
+        c->out->incomplete = true;
         preview_add_gap(p, "The broker's partitions could not be checked",
                         error);
     } else if (c->operation == PREVIEW_DRAIN_BROKER) {

@@ -397,13 +397,26 @@ static bool has_success(const struct codec_struct *type, const char *in,
 
 enum preview_effect preview_effect_of(
     int16_t api, const void *response,
-    const struct preview_changes_request_change *change)
+    const struct preview_changes_request *changes, int index)
 {
     const struct codec_struct *type = codec_api_find(api)->response->body;
-    if (has_success(type, response, change->name, KAFKA_NONE)) {
+    struct wire_str name =
+        index >= 0 ? changes->changes[index].name : WIRE_STR("");
+    /* An ACL has no name, but its result has the position of its change. */
+    struct delete_acls_response deleted;
+    if (api == API_DELETE_ACLS && index >= 0) {
+        deleted = *(const struct delete_acls_response *)response;
+        if (index >= deleted.n_filter_results) {
+            return EFFECT_NONE;
+        }
+        deleted.filter_results += index;
+        deleted.n_filter_results = 1;
+        response = &deleted;
+    }
+    if (has_success(type, response, name, KAFKA_NONE)) {
         return EFFECT_SOME;
     }
-    return has_success(type, response, change->name, KAFKA_REQUEST_TIMED_OUT)
+    return has_success(type, response, name, KAFKA_REQUEST_TIMED_OUT)
                ? EFFECT_UNKNOWN
                : EFFECT_NONE;
 }

@@ -11,10 +11,12 @@ bool preview_covers_api(int16_t api);
  * validates. */
 bool preview_from_request(int16_t api, const void *request, struct arena *arena,
                           struct preview_changes_request *out);
-/* What the response to such a request says of one of its changes. */
+/* What the response to such a request says of the change at `index`, or with
+ * PREVIEW_ANY_CHANGE of the whole request. */
+#define PREVIEW_ANY_CHANGE (-1)
 enum preview_effect { EFFECT_NONE, EFFECT_UNKNOWN, EFFECT_SOME };
 enum preview_effect preview_effect_of(
     int16_t api, const void *response,
-    const struct preview_changes_request_change *change);
+    const struct preview_changes_request *changes, int index);
 
 #endif

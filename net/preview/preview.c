@@ -57,9 +57,10 @@ void preview_add_gap(struct preview *p, const char *sentence,
                                          kafka_error_name((int16_t)why)));
 }
 
-static bool admit_risk(struct preview *p)
+static bool admit_risk(struct preview *p, struct preview_change *c)
 {
     if (p->n_risks == RISKS_MAX) {
+        c->out->incomplete = true;
         preview_add_gap(p, "There are more risks than one preview can list",
                         KAFKA_NONE);
         return false;
@@ -96,7 +97,7 @@ void preview_add_risks(struct preview *p, struct preview_change *c,
                        const struct risk *first)
 {
     struct preview_changes_response_result *out = c->out;
-    for (const struct risk *r = first; r != NULL && admit_risk(p);
+    for (const struct risk *r = first; r != NULL && admit_risk(p, c);
          r = r->next) {
         out->risks =
             preview_grown(p, out->risks, out->n_risks, sizeof *out->risks);
@@ -235,6 +236,7 @@ static void read_change(struct preview *p, int i)
     }
     if (problem != NULL) {
         c->operation = PREVIEW_UNKNOWN;
+        c->out->incomplete = true;
         c->out->error_code = KAFKA_INVALID_REQUEST;
         c->out->error_message = wire_str_of(problem);
     } else if (c->operation == PREVIEW_DELETE_SCHEMA) {

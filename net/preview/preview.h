@@ -2,8 +2,9 @@
  * requests, which its caller sends. Those requests are authorized as usual, so
  * a preview reveals nothing that its user may not describe.
  *
- * A fact that cannot be read counts as the worst case, or is reported as a gap.
- * A caller whose time is up therefore fails every further query. */
+ * A fact that cannot be read counts as the worst case, or marks the results
+ * that depend on it as incomplete. A caller whose time is up therefore fails
+ * every further query. */
 #ifndef NET_PREVIEW_PREVIEW_H
 #define NET_PREVIEW_PREVIEW_H
 

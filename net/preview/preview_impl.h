@@ -24,6 +24,7 @@ struct preview_change {
     bool has_risky_key;   /* it sets or removes a key that can delete data */
     bool changes_default; /* a broker's key that topics or groups inherit */
     bool settings_assessed;
+    bool watches_jobs; /* see preview_watch_jobs */
     /* in->partitions, each with its topic, sorted; NULL until it is needed. */
     struct preview_changes_request_partition *sorted;
 };

@@ -34,6 +34,7 @@ struct watched {
 
 struct queues_stage {
     struct watched *topics, *groups;
+    bool incomplete; /* some group could not be checked */
     /* Where the next groups come from: a broker's list, or else `groups`. */
     int broker_at;
     struct watched *group_at;
@@ -84,6 +85,7 @@ void preview_watch_jobs(struct preview *p, struct preview_change *c,
     if (p->queues == NULL) {
         p->queues = arena_zalloc(&p->arena, sizeof *p->queues);
     }
+    c->watches_jobs = true;
     struct watched **all = of_group ? &p->queues->groups : &p->queues->topics;
     struct watched *w = find(*all, wire_str_of(name));
     if (w == NULL) {
@@ -105,6 +107,7 @@ static bool succeeded(struct preview *p, int error)
         error != KAFKA_TOPIC_AUTHORIZATION_FAILED &&
         error != KAFKA_GROUP_AUTHORIZATION_FAILED &&
         error != KAFKA_UNSUPPORTED_VERSION) {
+        p->queues->incomplete = true;
         preview_add_gap(p, UNCHECKED, (enum kafka_error)error);
     }
     return error == KAFKA_NONE;
@@ -382,6 +385,14 @@ static void keep_list(struct preview *p)
     p->next = begin_batch;
 }
 
+static void end_queues(struct preview *p)
+{
+    for (int i = 0; p->queues->incomplete && i < p->in->n_changes; i++) {
+        p->changes[i].out->incomplete |= p->changes[i].watches_jobs;
+    }
+    preview_end_stage(p);
+}
+
 static void begin_batch(struct preview *p)
 {
     static const char *const keys[] = {DEAD_LETTER_TOPIC, NULL};
@@ -413,7 +424,7 @@ static void begin_batch(struct preview *p)
         s->group_at = s->group_at->hh.next;
         p->next = ask_for_offsets;
     } else {
-        preview_end_stage(p);
+        end_queues(p);
     }
 }
 

@@ -76,6 +76,12 @@ static void assess(struct preview *p, struct preview_change *c, int before)
     arena_free(&arena);
 }
 
+static void mark_if_unknown(struct preview *p, struct preview_change *c)
+{
+    const struct metadata_response_topic *t = find_topic(p, c->in->name);
+    c->out->incomplete |= t == NULL || t->n_partitions == 0;
+}
+
 static void assess_with_moves(struct preview *p)
 {
     struct preview_change *c =
@@ -83,6 +89,7 @@ static void assess_with_moves(struct preview *p)
     if (c == NULL) {
         preview_end_stage(p);
     } else if (c->in->count > 0) {
+        mark_if_unknown(p, c);
         assess(p, c, factor_of(p, c, p->response));
     }
 }
@@ -109,5 +116,7 @@ void preview_check_replicas(struct preview *p)
             (struct preview_query){.api = API_LIST_PARTITION_REASSIGNMENTS,
                                    .request = &in},
             assess_with_moves);
+    } else {
+        mark_if_unknown(p, c);
     }
 }

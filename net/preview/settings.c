@@ -22,6 +22,7 @@ struct settings_stage {
     /* The distinct sets of defaults that brokers have. Any broker can become a
      * partition's leader, and then applies its own. */
     struct buffer defaults;
+    bool lacks_defaults; /* those of some broker could not be read */
     struct arena defaults_arena;
     struct preview_change *changes[PREVIEW_BATCH];
     struct wire_str names[PREVIEW_BATCH];
@@ -170,6 +171,26 @@ static bool has_key(const struct preview_change *c, const char *key)
     return false;
 }
 
+static void assess_with(struct risks *out, const struct preview_change *c,
+                        const struct risk_settings *own,
+                        const struct risk_settings *defaults)
+{
+    struct risk_settings before = *defaults;
+    before.any_topic = own->any_topic;
+    for (int k = 0; k < RISK_KEYS; k++) {
+        before.values[k][RISK_OWN] = own->values[k][RISK_OWN];
+    }
+    struct risk_settings after = before;
+    set_all(&after, source_of(c), c->in->configs, c->in->n_configs, out->arena);
+    risk_of_settings(out, &before, &after);
+}
+
+static void mark_unread(struct preview *p, struct preview_change *c)
+{
+    c->out->incomplete = true;
+    preview_add_gap(p, UNREAD, KAFKA_NONE);
+}
+
 /* Applies the rule to a resource's own settings, with each set of defaults. The
  * cluster has an empty name. */
 static void assess(struct preview *p, struct preview_change *c,
@@ -184,14 +205,14 @@ static void assess(struct preview *p, struct preview_change *c,
     struct arena arena = {0};
     struct risks all = {.arena = &arena}, distinct = {.arena = &arena};
     for (size_t i = 0; i < (guess ? 1 : known->size / sizeof *defaults); i++) {
-        struct risk_settings before = defaults[i];
-        before.any_topic = own->any_topic;
-        for (int k = 0; k < RISK_KEYS; k++) {
-            before.values[k][RISK_OWN] = own->values[k][RISK_OWN];
+        assess_with(&all, c, own, &defaults[i]);
+    }
+    if (p->settings->lacks_defaults && all.first == NULL) {
+        struct risks worst = {.arena = &arena};
+        assess_with(&worst, c, own, &unknown);
+        if (worst.first != NULL) {
+            mark_unread(p, c);
         }
-        struct risk_settings after = before;
-        set_all(&after, source_of(c), c->in->configs, c->in->n_configs, &arena);
-        risk_of_settings(&all, &before, &after);
     }
     for (const struct risk *r = all.first; r != NULL; r = r->next) {
         /* Only the cluster has the risks of broker keys. It has those of topic
@@ -277,6 +298,9 @@ static void assess_next_of_batch(struct preview *p)
     bool readable = r != NULL && r->error_code == KAFKA_NONE;
     if (r != NULL && (r->error_code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION ||
                       r->error_code == KAFKA_INVALID_TOPIC_EXCEPTION)) {
+        /* The broker may be behind. No gap is reported, because the usual
+         * reason is that the topic does not exist. */
+        c->out->incomplete |= s->type != PREVIEW_BROKER;
         return;
     }
     struct arena arena = {0};
@@ -289,7 +313,7 @@ static void assess_next_of_batch(struct preview *p)
             add_defaults(s, own);
         }
     } else {
-        preview_add_gap(p, UNREAD, KAFKA_NONE);
+        mark_unread(p, c);
     }
     if (name.n > 0 && (readable || s->type != PREVIEW_BROKER)) {
         assess(p, c, s->type == PREVIEW_GROUP ? "group" : "topic",
@@ -342,6 +366,8 @@ static void keep_defaults(struct preview *p)
         preview_configs_of(p->response, p->settings->names[0]);
     if (r != NULL && r->error_code == KAFKA_NONE) {
         add_defaults(p->settings, settings_of(r, &p->response_arena));
+    } else {
+        p->settings->lacks_defaults = true;
     }
     p->next = ask_for_defaults;
 }
@@ -390,6 +416,8 @@ void preview_check_settings(struct preview *p)
         }
         *p->settings = (struct settings_stage){.first = c, .type = type_of(c)};
         if (p->cluster_error != KAFKA_NONE) {
+            p->settings->lacks_defaults = true;
+            c->out->incomplete |= c->changes_default;
             preview_add_gap(p, UNREAD, KAFKA_NONE);
         }
         p->next = ask_for_defaults;

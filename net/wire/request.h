@@ -131,6 +131,9 @@ struct request {
     /* Of the maker: limit of the arena and the encoded response together. The
      * arena may take half of it. */
     size_t response_max;
+    /* Set by a handler that changes something: a closed connection does not
+     * make the request unwanted, unless it would have to wait for memory. */
+    bool outlives_client;
     bool gathers;  /* request_may_gather was called */
     bool unwanted; /* it found the connection closed */
     bool outgrown; /* it was asked for more than the limit */

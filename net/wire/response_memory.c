@@ -97,7 +97,7 @@ static bool admit(struct slot *s)
     struct connections *all = s->c->all;
     struct gathering *g = &all->gathering;
     size_t held = s->rq.arena.held, wanted = held + s->gather_more;
-    if (s->c->ended) {
+    if (s->c->ended && !s->rq.outlives_client) {
         s->rq.unwanted = true;
         return true;
     }
@@ -110,6 +110,10 @@ static bool admit(struct slot *s)
     }
     if (g->gathered - s->gathered + wanted <= budget(all, wanted)) {
         set_gathered(s, wanted);
+        return true;
+    }
+    if (s->c->ended) {
+        s->rq.unwanted = true;
         return true;
     }
     /* Only a connection's oldest request may exceed the budget. A later

@@ -3,6 +3,7 @@
 import contextlib
 import json
 import os
+import signal
 import time
 
 import pytest
@@ -91,6 +92,21 @@ def test_removing_an_override_considers_the_default_of_every_broker(start_cluste
     cluster.call("config set --node 2 log.retention.ms=1000")
     unset = f"topic alter t --unset retention.ms --dry-run -b {cluster.address(1)}"
     comes_to(lambda: tool(cluster, unset).stderr, lambda text: "older than 1 second" in text)
+
+
+@pytest.mark.slow
+def test_a_change_that_cannot_be_checked_needs_confirmation(start_cluster):
+    cluster = start_cluster(3, TOLERATE_STALLS)
+    cluster.call("topic create t -p 1")
+    cluster.call("group reset-offsets w --share -t t --to beginning -y")
+    cluster.kill(3, signal.SIGSTOP)
+    try:
+        [risk] = rejected_risks(
+            cluster, "topics: [{name: t, partitions: 2}]", f"-b {cluster.address(1)}"
+        )
+    finally:
+        cluster.kill(3, signal.SIGCONT)
+    assert "could not be checked" in risk["message"]
 
 
 def test_disabling_tiered_storage_needs_confirmation(start_cluster, tmp_path):

@@ -616,6 +616,7 @@ static void alter(struct alter_call *call)
 {
     call->n =
         call->incremental ? call->some.n_resources : call->whole.n_resources;
+    call->rq->outlives_client = true;
     api_walk_begin(&call->walk, call->rq, alter_step, alter_done);
 }
 

@@ -6,8 +6,8 @@
 
 #include "net/wire/request.h"
 
-/* Calls `handle`, at once or within about a second. If the client leaves before
- * that, the request is dropped like one that is still queued. */
+/* Calls `handle`, at once or within about a second, also if the client leaves
+ * before that. */
 void audit_warnings_handle(struct request *rq,
                            void (*handle)(struct request *rq));
 

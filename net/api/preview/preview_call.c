@@ -15,6 +15,9 @@
 #define TIMEOUT_MAX_MS 30000
 /* Longer than a broker waits for the leader of a share group's partition. */
 #define QUERY_MAX_MS 4000
+/* The time that an internal preview has left once its client is gone. It is
+ * short, so that the client's next connection does not overtake the change. */
+#define GONE_MS 100
 #define STEP_COST (LIMIT_TURN_STEPS / 4)
 #define CLIENT_ID "flotilla-preview"
 
@@ -53,8 +56,13 @@ static void on_timeout(struct env_timer *timer)
 static void on_abandoned(struct request *rq)
 {
     struct preview_call *call = rq->handler_data;
-    if (atomic_load(&rq->client_gone) && env_timer_running(&call->timeout)) {
-        env_timer_start(&call->timeout, 0);
+    uint64_t left_ms = call->internal ? GONE_MS : 0;
+    if (!atomic_load(&rq->client_gone)) {
+        return;
+    }
+    call->deadline_ms = MIN(call->deadline_ms, env_now_ms(rq->env) + left_ms);
+    if (env_timer_running(&call->timeout)) {
+        env_timer_start(&call->timeout, left_ms);
     }
 }
 
@@ -116,7 +124,8 @@ static int step(struct api_walk *walk)
     struct request *rq = walk->rq;
     struct preview_call *call = rq->handler_data;
     uint64_t now = env_now_ms(rq->env);
-    if (preview_is_done(call->preview) || atomic_load(&rq->client_gone)) {
+    if (preview_is_done(call->preview) ||
+        (!call->internal && atomic_load(&rq->client_gone))) {
         return 0;
     }
     if (call->n_prepared < call->in.n_changes) {

@@ -12,13 +12,13 @@ struct preview_call {
     struct api_walk walk;
     struct preview_changes_request in;
     /* It runs as the broker, and so sees everything. Its result must not reach
-     * the client. */
+     * the client, and it continues briefly after the client is gone. */
     bool internal;
     /* Called for each change before any is validated. May be NULL. */
     void (*check)(struct preview_call *call,
                   const struct preview_changes_request_change *change,
                   struct preview_changes_response_result *result);
-    /* The response is incomplete if the client is gone. */
+    /* Unless `internal`, the response is partial if the client is gone. */
     void (*done)(struct preview_call *call,
                  struct preview_changes_response *response);
 

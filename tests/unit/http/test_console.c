@@ -1,5 +1,8 @@
 /* The console's routes on simulated brokers. */
+#include "schema/apis.h"
+#include "schema/incremental_alter_configs.h"
 #include "tests/unit/http/rest_world.h"
+#include "tests/unit/support/unit_client.h"
 
 static struct client *admin(const char *api, const char *body)
 {
@@ -107,6 +110,78 @@ START_TEST(test_previews__end_when_their_broker_stops)
 }
 END_TEST
 
+/* Shortens the retention of t, after that of `n_missing` topics that do not
+ * exist. Each of those has a value of `padding` bytes. */
+static void send_shorter(struct unit_client *c, const char *ms, int n_missing,
+                         int padding)
+{
+    struct incremental_alter_configs_request in = {
+        .resources =
+            arena_array(c->arena, (size_t)n_missing + 1, sizeof *in.resources),
+        .n_resources = n_missing + 1};
+    for (int i = 0; i <= n_missing; i++) {
+        struct incremental_alter_configs_request_resource *r = &in.resources[i];
+        r->resource_type = 2;
+        r->resource_name = wire_str_of(
+            i < n_missing ? arena_printf(c->arena, "missing%d", i) : "t");
+        r->configs = arena_zalloc(c->arena, sizeof *r->configs);
+        r->n_configs = 1;
+        r->configs->name = WIRE_STR("retention.ms");
+        r->configs->value = wire_str_of(
+            arena_printf(c->arena, "%*s", i < n_missing ? padding : 0, ms));
+    }
+    unit_client_send(c, API_INCREMENTAL_ALTER_CONFIGS, 1, &in);
+}
+
+static void check_audit(const char *text)
+{
+    sim_run_for(sim, 3 * SIM_S);
+    check_response(admin("describe_audit", "{}"), 200, text);
+}
+
+START_TEST(test_audit_warnings__say_what_they_leave_out)
+{
+    struct arena arena = {0};
+    struct unit_client c;
+    begin(1, 1, "");
+    unit_client_connect(&c, sim, host, "b0:9092", &arena);
+    send_shorter(&c, "9000", 200, 0);
+    check_audit("The request has 1 more changes with warnings.");
+    send_shorter(&c, "8000", 40, 30000);
+    check_audit("the request is too large to be checked completely");
+    create_offsets_topic();
+    sim_node_pause(brokers[2].node, sim_now_ns(sim) + 2 * SIM_S);
+    send_shorter(&c, "7000", 0, 0);
+    check_audit("the change could not be checked completely");
+    unit_client_close(&c);
+    end();
+    arena_free(&arena);
+}
+END_TEST
+
+static bool is_previewing(void *arg)
+{
+    (void)arg;
+    return broker_shard(brokers[0].broker, 0)->clients->n_previews > 0;
+}
+
+START_TEST(test_audit_warnings__do_not_drop_the_change_of_a_client_that_left)
+{
+    struct arena arena = {0};
+    struct unit_client c;
+    begin(_i, 1, "");
+    create_offsets_topic();
+    unit_client_connect(&c, sim, host, "b0:9092", &arena);
+    send_shorter(&c, "7000", 0, 0);
+    ck_assert(sim_run_while_not(sim, is_previewing, NULL, SIM_S));
+    unit_client_close(&c);
+    check_audit("retention.ms=7000");
+    check_audit("Records older than 7 seconds will be deleted");
+    end();
+    arena_free(&arena);
+}
+END_TEST
+
 #define USAGE "{\"include_clients\":true}"
 
 START_TEST(test_topic_usage__reports_a_silent_broker_and_ends_at_a_stop)
@@ -147,6 +222,11 @@ int main(void)
         1, 3);
     tcase_add_loop_test(routes, test_previews__end_when_their_broker_stops, 1,
                         7);
+    tcase_add_test(routes, test_audit_warnings__say_what_they_leave_out);
+    tcase_add_loop_test(
+        routes,
+        test_audit_warnings__do_not_drop_the_change_of_a_client_that_left, 1,
+        3);
     tcase_add_loop_test(
         routes, test_topic_usage__reports_a_silent_broker_and_ends_at_a_stop, 1,
         4);

@@ -61,6 +61,13 @@ static void add_risks(struct diff *d, struct diff_step *step,
                  r->key.n >= 0 ? client_text(&d->arena, r->key) : NULL,
                  client_text(&d->arena, r->message));
     }
+    if (result->incomplete && step->risks.first == NULL) {
+        risk_add(&step->risks,
+                 step->item->kind == SPEC_ACL ? RISK_ACCESS : RISK_RECORDS,
+                 NULL,
+                 "This change could not be checked completely, so it may "
+                 "delete or expose data.");
+    }
 }
 
 void diff_preview(const struct cli *cli, struct diff *d)
