@@ -32,6 +32,7 @@ METADATA_CHANGES = [
     "quota set --user alice producer_byte_rate=1000",
     "user create alice",
     "acl allow alice read topic:orders",
+    "role add billing alice",
 ]
 PARTITION_CHANGES = [
     "topic trim orders --before end --yes",

@@ -222,7 +222,8 @@ acls:
 
 
 def test_pruning_and_the_order_of_steps(admin: Admin) -> None:
-    admin.settle("""
+    # New roles need no confirmation, which the Helm chart's job could not give.
+    admin.apply("""
 roles: [{name: shop.a, members: [ann]}, {name: bank, members: [bob]}]
 acls: [{role: shop.a, topic: shop.old, operations: read}]
 """)
@@ -356,12 +357,20 @@ def test_an_upgrade_from_0_5_0(build: str, port: int) -> None:
         exported = admin.export()
         assert "roles" not in exported
         check_rejected("0.5.0 or earlier")
+        cluster.binary = old
+        admin.run("acl allow eve all user:Role:r")  # looks like a membership
+        cluster.binary = new
+        exported = admin.export()
         for node in cluster.ports:
             cluster.end(node, signal.SIGTERM)
             cluster.binaries[node] = new
             cluster.restart(node)
             cluster.wait_ready(node)
         check_rejected("is finalized")
+        assert "role memberships" in admin.run("cluster finalize --yes", REFUSED)
+        assert "is finalized" in admin.run("role list")
+        assert "is finalized" in admin.run("acl test eve read topic:a", 1)
+        admin.run("role remove r eve")
         admin.run("cluster finalize --yes")
         assert "roles: []" in admin.export()
         assert "User:Role:r" in admin.apply(exported_by_old, "--prune acls --all --yes", REFUSED)

@@ -52,6 +52,8 @@ def test_subdirectories_and_json(cluster, apply, tmp_path):
         "schemas/order.json": '{"type": "object", "properties": {"users": {}}}',
         "README.md": "# Topics\n\nFor example:\n\n```yaml\ntopics:\n- name: x\n```\n",
         ".github/ci.yml": "jobs: {apply: {steps: [{run: apply topics}]}}",
+        ".ansible/site.yml": "- {hosts: all, roles: [kafka]}",
+        ".k8s/role.yaml": "rules: [{verbs: [get]}]",
         ".git/x.yaml": declare("x"),
     })
     (tmp_path / "dir/team/loop").symlink_to("..")
@@ -78,6 +80,7 @@ def test_everything_doubtful_prevents_pruning(cluster, apply, tmp_path):
         "extensionless": declare("b"),
         "broken.json": declare("b")[:-1],
         "misspelled.json": declare("b").replace("topics", "topcis"),
+        "roles.json": '{"roles": [{"name": "r", "members": ["*"]}]}',
         "list.json": f"[{declare('b')}]",
         "b.yaml.tpl": "topics:\n{{ range .names }}\n- name: {{ . }}\n{{ end }}\n",
         "unreadable.json": declare("b"),

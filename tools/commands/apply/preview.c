@@ -63,8 +63,7 @@ static void add_risks(struct diff *d, struct diff_step *step,
     }
     if (result->incomplete && step->risks.first == NULL) {
         risk_add(&step->risks,
-                 step->item->kind == SPEC_ACL ? RISK_ACCESS : RISK_RECORDS,
-                 NULL,
+                 spec_is_acl(step->item) ? RISK_ACCESS : RISK_RECORDS, NULL,
                  "This change could not be checked completely, so it may "
                  "delete or expose data.");
     }
