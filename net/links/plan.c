@@ -184,3 +184,25 @@ enum failback_plan plan_failback(const partition_report *local,
                ? FAILBACK_IN_PLACE
                : FAILBACK_REPLACE;
 }
+
+/* Whether the pattern of `a` matches the name of `b`. */
+static bool covers(const struct acl *a, const struct acl *b)
+{
+    return a->pattern == ACL_PREFIXED
+               ? strncmp(a->name, b->name, strlen(a->name)) == 0
+               : strcmp(a->name, "*") == 0 || strcmp(a->name, b->name) == 0;
+}
+
+bool plan_denial_limits(const struct acl *denial, const struct acl *grant)
+{
+    int denied = denial->operation, allowed = grant->operation;
+    bool is_implied =
+        denied == ACL_DESCRIBE
+            ? allowed == ACL_READ || allowed == ACL_WRITE ||
+                  allowed == ACL_DELETE || allowed == ACL_ALTER
+            : denied == ACL_DESCRIBE_CONFIGS && allowed == ACL_ALTER_CONFIGS;
+    return denial->resource == grant->resource &&
+           (denied == ACL_ALL || allowed == ACL_ALL || denied == allowed ||
+            is_implied) &&
+           (covers(denial, grant) || covers(grant, denial));
+}

@@ -39,6 +39,10 @@ enum offset_plan { OFFSET_IN_SYNC, OFFSET_COMMIT, OFFSET_KEEP_LOCAL };
  * wrote or confirmed. Each is -1 if there is none. */
 enum offset_plan plan_offset(int64_t wanted, int64_t local, int64_t synced);
 
+/* Whether some operation on some resource matches both the Deny ACL and the
+ * Allow ACL. Ignores their principals and hosts. */
+bool plan_denial_limits(const struct acl *denial, const struct acl *grant);
+
 /* Why a partition cannot be promoted yet, or NULL. `mirror` is NULL if the
  * local leader did not respond, and `source_end` is -1 if the source's leader
  * did not. */

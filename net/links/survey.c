@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "coordinator/consumer/topic_pattern.h"
 #include "net/links/sync_impl.h"
+#include "schema/api_versions.h"
 
 /* Steps of a regular expression: for one name, and per unit of round.work. */
 #define PATTERN_STEPS_MAX 1000000
@@ -304,6 +305,17 @@ bool survey_still_mirrors(const struct survey *s, const struct sync_topic *t)
         image_topic_by_id(survey_image(s), &t->id);
     return t->role == TOPIC_MIRROR && local != NULL &&
            mirror_fetches_from(survey_image(s), &local->mirror) != NULL;
+}
+
+void survey_request_features(struct survey *s,
+                             void (*done)(struct round_call *call))
+{
+    struct round_call *call = round_call_new(&s->round, done, NULL);
+    const struct api_versions_request r = {
+        .client_software_name = WIRE_STR("flotilla"),
+        .client_software_version = WIRE_STR("link")};
+    round_send_source(call, SOURCE_ANY_BROKER, API_API_VERSIONS, 0, 3,
+                      arena_copy(&call->arena, &r, sizeof r));
 }
 
 /* FNV-1a, with a shift so that sums of fingerprints do not cancel out. */

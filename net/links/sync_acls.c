@@ -1,5 +1,7 @@
 /* Copies the ACLs of mirrored topics, synced groups and transactional ids.
- * Permissions on the cluster itself are never copied.
+ * Permissions on the cluster itself are never copied. sync_roles.c adds the
+ * members of the roles that these ACLs name. A round plans all its changes
+ * first, and then makes them in the order of enum acl_phase.
  *
  * An ACL is removed only if this broker has seen it on the source before, so
  * local ACLs stay. So does an ACL that was revoked while another broker took
@@ -8,29 +10,54 @@
  * log. */
 #include <stdio.h>
 
+#include "metadata/image/features.h"
 #include "metadata/security/audit_acl.h"
+#include "metadata/security/roles.h"
 #include "net/front.h"
-#include "net/links/sync_impl.h"
-#include "schema/describe_acls.h"
-#include "schema/describe_audit.h"
-
-struct acl_sync {
-    const struct describe_acls_response *response;
-    int next;           /* index of the next ACL within the current resource */
-    struct acls source; /* all ACLs in the response */
-    int n_local_only;
-    const char *first_local_only;
-    struct acls grants; /* the local-only ACLs that allow access */
-    uint64_t grants_fingerprint;
-    const struct describe_audit_response *audit; /* The source's audit log. */
-};
+#include "net/links/sync_acls.h"
+#include "schema/api_versions.h"
 
 void acl_sync_free(struct acl_sync *acls)
 {
     if (acls != NULL) {
         acls_clear(&acls->source);
+        acls_clear(&acls->placeholders);
         acls_clear(&acls->grants);
+        for (int i = 0; i < ACL_PHASES; i++) {
+            acls_clear(&acls->changes[i]);
+        }
+        roles_free(acls);
     }
+}
+
+/* ---- the source's ACLs --------------------------------------------------- */
+static void on_level(struct round_call *call)
+{
+    struct survey *s = survey_of(call->round);
+    const struct api_versions_response *r = call->response;
+    if (r == NULL || r->error_code != KAFKA_NONE) {
+        survey_notice(s, true, "acls", WIRE_NULL_STR,
+                      "Cannot read the source's features before its ACLs: %s",
+                      r == NULL ? call->why : kafka_error_name(r->error_code));
+        return;
+    }
+    s->source_level.is_known = true;
+    for (int i = 0; i < r->n_finalized_features; i++) {
+        if (wire_str_is(r->finalized_features[i].name, FEATURE_LEVEL)) {
+            s->source_level.value = r->finalized_features[i].max_version_level;
+        }
+    }
+}
+
+/* A feature level only rises. So if the source has roles before its ACLs are
+ * read, the memberships among them are real. */
+bool stage_read_source_level(struct round *round)
+{
+    const struct image_link *link = survey_link(survey_of(round));
+    if (link != NULL && link_setting_bool(link, "sync.acls")) {
+        survey_request_features(survey_of(round), on_level);
+    }
+    return false;
 }
 
 static void on_acls(struct round_call *call)
@@ -60,6 +87,8 @@ static void on_acls(struct round_call *call)
     } else {
         s->acls = arena_zalloc(&s->round.arena, sizeof *s->acls);
         s->acls->response = r;
+        s->acls->source_has_roles = s->source_level.value >= LEVEL_ACL_ROLES;
+        s->acls->has_roles = image_level(survey_image(s)) >= LEVEL_ACL_ROLES;
     }
 }
 
@@ -73,8 +102,7 @@ bool stage_read_acls(struct round *round)
         .host_filter = {NULL, -1},
         .operation = ACL_OPERATION_ANY,
         .permission_type = ACL_PERMISSION_ANY};
-    const struct image_link *link = survey_link(survey_of(round));
-    if (link != NULL && link_setting_bool(link, "sync.acls")) {
+    if (survey_of(round)->source_level.is_known) {
         struct round_call *call = round_call_new(round, on_acls, NULL);
         call->keep = true;
         round_send_source(call, SOURCE_ANY_BROKER, API_DESCRIBE_ACLS, 1, 3,
@@ -98,7 +126,7 @@ static bool has_mirror_with_prefix(struct survey *s, const char *prefix)
     return false;
 }
 
-static bool is_in_scope(struct survey *s, const struct acl *acl)
+bool acl_is_in_scope(struct survey *s, const struct acl *acl)
 {
     bool prefixed = acl->pattern == ACL_PREFIXED;
     bool exact = !prefixed && strcmp(acl->name, "*") != 0;
@@ -115,30 +143,6 @@ static bool is_in_scope(struct survey *s, const struct acl *acl)
                    : s->group_filter.include != NULL;
     }
     return acl->resource == ACL_TRANSACTIONAL_ID;
-}
-
-static void on_changed(struct round_call *call)
-{
-    for (int i = 0; i < call->n_items; i++) {
-        const char *why = round_change_error(call, i);
-        if (why != NULL) {
-            survey_notice(survey_of(call->round), true, "acls", WIRE_NULL_STR,
-                          "Cannot change an ACL: %s", why);
-            return;
-        }
-    }
-}
-
-static void change_acls(struct survey *s,
-                        const struct metadata_acl_change *changes, int n)
-{
-    s->round.work += LIMIT_METADATA_PART;
-    if (n > 0) {
-        struct round_call *call = round_call_new(&s->round, on_changed, NULL);
-        call->n_items = n;
-        metadata_alter_acls(survey_metadata(s), changes, n,
-                            ROUND_CHANGE_TIMEOUT_MS, round_change(call));
-    }
 }
 
 /* Reads the next ACL of the response. Returns false if this step yields no
@@ -172,53 +176,133 @@ static bool read_next(struct survey *s, struct arena *arena, struct acl *out)
     return true;
 }
 
-bool stage_add_acls(struct round *round)
+bool stage_plan_added_acls(struct round *round)
 {
     struct survey *s = survey_of(round);
-    struct metadata_acl_change changes[LIMIT_METADATA_PART];
     struct arena texts = {0};
-    int n = 0, end = s->acls != NULL ? s->acls->response->n_resources : 0;
+    int end = s->acls != NULL ? s->acls->response->n_resources : 0;
     for (int i = 0; i < LIMIT_METADATA_PART && round->cursor < end; i++) {
         struct acl acl;
+        round->work++;
         if (!read_next(s, &texts, &acl) || !acls_add(&s->acls->source, &acl) ||
-            !is_in_scope(s, &acl)) {
+            !acl_is_in_scope(s, &acl)) {
             continue;
         }
         (void)acls_add(&s->task->copied_acls, &acl);
+        roles_note_source_acl(s, &acl);
         if (!acls_have(image_acls(survey_image(s)), &acl)) {
-            changes[n++] = (struct metadata_acl_change){true, acl};
+            bool denies = acl.permission == ACL_DENY;
+            (void)acls_add(&s->acls->changes[denies ? PHASE_ADD_DENIALS
+                                                    : PHASE_ADD_GRANTS],
+                           &acl);
         }
     }
-    change_acls(s, changes, n);
     arena_free(&texts);
     return round->cursor < end;
 }
 
-/* Removes the copied ACLs that the source no longer has. An ACL stays in
+/* Returns false if the ACL is gone, or no longer the link's to remove. */
+static bool plan_removal(struct survey *s, const struct acl *acl)
+{
+    if (!acls_have(image_acls(survey_image(s)), acl)) {
+        return false;
+    }
+    if (acl_is_membership(acl)) {
+        return roles_remove_member(s, acl);
+    }
+    if (!acl_is_in_scope(s, acl)) {
+        return false;
+    }
+    bool denies = acl->permission == ACL_DENY;
+    (void)acls_add(
+        &s->acls->changes[denies ? PHASE_REMOVE_DENIALS : PHASE_REMOVE_GRANTS],
+        acl);
+    return true;
+}
+
+/* Finds the copied ACLs that the source no longer has. An ACL stays in
  * copied_acls until it is gone here, so that a failed removal is retried. */
-bool stage_remove_acls(struct round *round)
+bool stage_plan_removed_acls(struct round *round)
 {
     struct survey *s = survey_of(round);
     struct acls *copied = &s->task->copied_acls;
-    struct metadata_acl_change changes[LIMIT_METADATA_PART];
-    int n = 0;
-    if (s->acls == NULL) {
+    if (s->acls == NULL || round->cursor >= copied->n) {
         return false;
     }
-    for (int i = 0; i < LIMIT_METADATA_PART && round->cursor < copied->n; i++) {
-        const struct acl acl = copied->list[round->cursor];
-        if (acls_have(&s->acls->source, &acl)) {
-            round->cursor++;
-        } else if (acls_have(image_acls(survey_image(s)), &acl) &&
-                   is_in_scope(s, &acl)) {
-            changes[n++] = (struct metadata_acl_change){false, acl};
-            round->cursor++;
-        } else {
-            (void)acls_remove(copied, &acl);
+    const struct acl acl = copied->list[round->cursor];
+    if (acls_have(&s->acls->source, &acl) || plan_removal(s, &acl)) {
+        round->cursor++;
+    } else {
+        (void)acls_remove(copied, &acl);
+    }
+    return true;
+}
+
+/* ---- changes ------------------------------------------------------------- */
+static const struct {
+    bool adds, can_grant;
+} phases[ACL_PHASES] = {
+    [PHASE_ADD_DENIALS] = {.adds = true},
+    [PHASE_ADD_DENIED_MEMBERS] = {.adds = true, .can_grant = true},
+    [PHASE_ADD_GRANTS] = {.adds = true, .can_grant = true},
+    [PHASE_ADD_MEMBERS] = {.adds = true, .can_grant = true},
+    [PHASE_REMOVE_DENIED_MEMBERS] = {.can_grant = true},
+    [PHASE_REMOVE_DENIALS] = {.can_grant = true}};
+
+void acl_sync_defer(struct survey *s)
+{
+    s->incomplete = true;
+    if (s->obstacle == NULL) {
+        s->obstacle = "Changed ACLs and roles are being copied.";
+    }
+}
+
+static void on_changed(struct round_call *call)
+{
+    struct survey *s = survey_of(call->round);
+    for (int i = 0; i < call->n_items; i++) {
+        const char *why = round_change_error(call, i);
+        if (why != NULL) {
+            survey_notice(s, true, "acls", WIRE_NULL_STR,
+                          "Cannot change an ACL: %s", why);
+            /* A later phase may rely on this change to limit what it grants. */
+            s->acls->has_failed |= s->acls->phase != PHASE_ADD_GRANTS &&
+                                   s->acls->phase != PHASE_ADD_MEMBERS;
+            return;
         }
     }
-    change_acls(s, changes, n);
-    return round->cursor < copied->n;
+}
+
+/* Each step makes one change, and the next step waits for it. */
+bool stage_change_acls(struct round *round)
+{
+    struct survey *s = survey_of(round);
+    struct acl_sync *acls = s->acls;
+    if (acls == NULL || acls->phase == ACL_PHASES) {
+        return false;
+    }
+    struct acls *planned = &acls->changes[acls->phase];
+    bool can_grant = phases[acls->phase].can_grant;
+    if (can_grant && acls->only_restricts) {
+        acl_sync_defer(s);
+    }
+    if (round->cursor == planned->n ||
+        (can_grant && (acls->only_restricts || acls->has_failed))) {
+        acls_clear(planned);
+        acls->phase++;
+        round->cursor = 0;
+        return true;
+    }
+    struct metadata_acl_change changes[LIMIT_METADATA_PART];
+    struct round_call *call = round_call_new(round, on_changed, NULL);
+    while (call->n_items < LIMIT_METADATA_PART && round->cursor < planned->n) {
+        changes[call->n_items++] = (struct metadata_acl_change){
+            phases[acls->phase].adds, planned->list[round->cursor++]};
+    }
+    round->work += LIMIT_METADATA_PART;
+    metadata_alter_acls(survey_metadata(s), changes, call->n_items,
+                        ROUND_CHANGE_TIMEOUT_MS, round_change(call));
+    return true;
 }
 
 /* ---- ACLs that the source does not have ---------------------------------- */
@@ -244,15 +328,25 @@ static struct grant_texts texts_of(const struct acl *grant)
 
 static void add_local_only(struct survey *s, const struct acl *acl)
 {
+    bool is_member = acl_is_membership(acl);
     if (s->acls->n_local_only++ == 0) {
         s->acls->first_local_only =
-            survey_text(s, "%.60s on %s:%.60s", acl->principal,
-                        acl_word(acl_resources, acl->resource), acl->name);
+            is_member ? survey_text(s, "%.60s in role %.60s", acl->principal,
+                                    membership_role(acl))
+                      : survey_text(s, "%.60s on %s:%.60s", acl->principal,
+                                    acl_word(acl_resources, acl->resource),
+                                    acl->name);
     }
+    s->acls->has_local_member |= is_member;
     if (acl->permission == ACL_ALLOW && acls_add(&s->acls->grants, acl)) {
         struct grant_texts texts = texts_of(acl);
         s->acls->grants_fingerprint += fingerprint_add(1, &texts, sizeof texts);
     }
+}
+
+static bool is_wanted(const struct acl_sync *acls, const struct acl *acl)
+{
+    return acls_have(&acls->source, acl) || acls_have(&acls->placeholders, acl);
 }
 
 bool stage_count_local_acls(struct round *round)
@@ -264,7 +358,8 @@ bool stage_count_local_acls(struct round *round)
     }
     if (round->cursor < local->n) {
         const struct acl *acl = &local->list[round->cursor++];
-        if (!acls_have(&s->acls->source, acl) && is_in_scope(s, acl)) {
+        if (!is_wanted(s->acls, acl) &&
+            (acl_is_in_scope(s, acl) || roles_membership_is_in_scope(s, acl))) {
             add_local_only(s, acl);
         }
         return true;
@@ -272,9 +367,11 @@ bool stage_count_local_acls(struct round *round)
     if (s->acls->n_local_only > 0) {
         survey_notice(
             s, false, "acls", WIRE_NULL_STR,
-            "%d ACL(s) on synced resources exist only in this cluster. "
+            "%d ACL(s) on synced resources%s exist only in this cluster. "
             "Delete any that were revoked on the source. The first is for %s.",
-            s->acls->n_local_only, s->acls->first_local_only);
+            s->acls->n_local_only,
+            s->acls->has_local_member ? ", or members of their roles," : "",
+            s->acls->first_local_only);
     }
     acls_clear(&s->acls->source);
     return false;

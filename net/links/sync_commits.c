@@ -257,12 +257,7 @@ static void on_features(struct round_call *call)
 bool stage_read_features(struct round *round)
 {
     if (survey_of(round)->commits.producers != NULL) {
-        struct round_call *call = round_call_new(round, on_features, NULL);
-        const struct api_versions_request r = {
-            .client_software_name = WIRE_STR("flotilla"),
-            .client_software_version = WIRE_STR("link")};
-        round_send_source(call, SOURCE_ANY_BROKER, API_API_VERSIONS, 0, 3,
-                          arena_copy(&call->arena, &r, sizeof r));
+        survey_request_features(survey_of(round), on_features);
     }
     return false;
 }

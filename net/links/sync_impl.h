@@ -90,6 +90,10 @@ struct survey {
     struct describe_links_response_clamped_offset *clamped;
     uint64_t *clamped_keys; /* of their synced_offset */
     int n_clamped;
+    struct {
+        bool is_known; /* it is read only with sync.acls */
+        int value;     /* the source's feature level; 0 for Kafka */
+    } source_level;
     struct acl_sync *acls;
     struct {
         const struct metadata_response_topic *source; /* its schemas topic */
@@ -249,6 +253,9 @@ struct round_call *survey_batch(struct survey *s,
 bool survey_still_mirrors(const struct survey *s, const struct sync_topic *t);
 uint64_t fingerprint_add(uint64_t hash, const void *data, size_t size);
 uint64_t partition_fingerprint(const struct sync_partition *p);
+/* Sends ApiVersions to the source. */
+void survey_request_features(struct survey *s,
+                             void (*done)(struct round_call *call));
 /* Sends a change to the controller. If the change fails, the round fails. */
 void survey_change_link(struct survey *s, struct link_change change);
 /* stage_catch_up waits for an up-to-date image. stage_record_states stores each
@@ -316,13 +323,21 @@ void synced_offsets_clear(struct link_task *task);
 void clamped_offsets_inherit(struct survey *s);
 
 /* ---- sync_acls.c ---- */
+bool stage_read_source_level(struct round *round);
 bool stage_read_acls(struct round *round);
-bool stage_add_acls(struct round *round);
-bool stage_remove_acls(struct round *round);
+bool stage_plan_added_acls(struct round *round);
+bool stage_plan_removed_acls(struct round *round);
+bool stage_change_acls(struct round *round);
 bool stage_count_local_acls(struct round *round);
 bool stage_read_revocations(struct round *round);
 bool stage_find_revoked_acls(struct round *round);
 void acl_sync_free(struct acl_sync *acls);
+
+/* ---- sync_roles.c ---- */
+bool stage_read_local_roles(struct round *round);
+bool stage_plan_members(struct round *round);
+bool stage_hold_back_grants(struct round *round);
+bool stage_report_roles(struct round *round);
 
 /* ---- sync_commits.c ---- */
 bool stage_read_producers(struct round *round);

@@ -136,6 +136,8 @@ static void compare_all(struct comparison *c)
     compare(c, "user", inventory_read_users);
     compare(c, "delegation-token", inventory_read_tokens);
     compare(c, "quota", inventory_read_quotas);
+    /* Members first, since their roles' Deny ACLs may limit the other ACLs. */
+    compare(c, "role", inventory_read_role_members);
     compare(c, "acl", inventory_read_acls);
     compare_transactions(c);
 }

@@ -4,7 +4,10 @@
 
 #include "base/mem.h"
 #include "config/keys.h"
+#include "metadata/image/features.h"
+#include "metadata/security/roles.h"
 #include "net/api/security/acl_wire.h"
+#include "schema/api_versions.h"
 #include "schema/describe_client_quotas.h"
 #include "schema/describe_delegation_token.h"
 #include "schema/describe_transactions.h"
@@ -355,12 +358,16 @@ bool inventory_read_quotas(struct inventory *v)
 static void add_acl(void *inventory, const struct acl *acl)
 {
     struct inventory *v = inventory;
+    if (acl_is_membership(acl)) {
+        return;
+    }
     bool prefixed = acl->pattern == ACL_PREFIXED;
     bool denies = acl->permission == ACL_DENY;
     size_t n = strlen(acl->name);
     /* The command would read these as a prefix, or as a user's name. */
     bool ambiguous = (!prefixed && n > 1 && acl->name[n - 1] == '*') ||
-                     strncmp(acl->principal, "User:", strlen("User:")) != 0;
+                     (principal_name(acl->principal, PRINCIPAL_USER) == NULL &&
+                      principal_name(acl->principal, PRINCIPAL_ROLE) == NULL);
     const char *resource =
         acl->resource == ACL_CLUSTER
             ? "cluster"
@@ -382,11 +389,17 @@ static void add_acl(void *inventory, const struct acl *acl)
                                 : NULL});
 }
 
-bool inventory_read_acls(struct inventory *v)
+static bool describe_acls(struct inventory *v,
+                          struct describe_acls_response *out)
 {
     const struct describe_acls_request all = acl_describe_request(NULL);
+    return request(v, API_DESCRIBE_ACLS, 3, &all, out);
+}
+
+bool inventory_read_acls(struct inventory *v)
+{
     struct describe_acls_response out;
-    if (!request(v, API_DESCRIBE_ACLS, 2, &all, &out)) {
+    if (!describe_acls(v, &out)) {
         return false;
     }
     if (out.error_code == KAFKA_SECURITY_DISABLED) {
@@ -399,6 +412,51 @@ bool inventory_read_acls(struct inventory *v)
                .remove = "# Allow each client with `flotilla acl allow`."});
     acl_each_described(&out, v->arena, add_acl, v);
     return accepted(v, out.error_code);
+}
+
+static void add_member(void *inventory, const struct acl *acl)
+{
+    struct inventory *v = inventory;
+    if (acl_is_membership(acl)) {
+        const char *arguments = TEXT("%s %s", word(v, membership_role(acl)),
+                                     word(v, acl->principal));
+        add(v, (struct inventory_item){
+                   arguments, "present",
+                   .add = TEXT("flotilla role add %s", arguments),
+                   .remove = "# If it is not wanted, use `flotilla role "
+                             "remove`."});
+    }
+}
+
+bool inventory_read_role_members(struct inventory *v)
+{
+    const struct api_versions_request in = {
+        .client_software_name = WIRE_STR("flotilla"),
+        .client_software_version = WIRE_STR("link")};
+    struct api_versions_response versions;
+    struct describe_acls_response out;
+    bool has_roles = false;
+    if (!request(v, API_API_VERSIONS, 3, &in, &versions)) {
+        return false;
+    }
+    for (int i = 0; i < versions.n_finalized_features; i++) {
+        has_roles |=
+            wire_str_is(versions.finalized_features[i].name, FEATURE_LEVEL) &&
+            versions.finalized_features[i].max_version_level >= LEVEL_ACL_ROLES;
+    }
+    if (!has_roles) {
+        return accepted(v, versions.error_code);
+    }
+    if (!describe_acls(v, &out)) {
+        return false;
+    }
+    add(v, (struct inventory_item){"roles", "available",
+                                   .add = "flotilla cluster finalize"});
+    acl_each_described(&out, v->arena, add_member, v);
+    /* The other cluster needs roles only if there are members. */
+    v->items->is_default = HASH_COUNT(v->items) == 1;
+    return out.error_code == KAFKA_SECURITY_DISABLED ||
+           accepted(v, out.error_code);
 }
 
 /* ---- transactional ids --------------------------------------------------- */

@@ -43,6 +43,8 @@ bool inventory_read_users(struct inventory *v);
 bool inventory_read_tokens(struct inventory *v);
 bool inventory_read_quotas(struct inventory *v);
 bool inventory_read_acls(struct inventory *v);
+/* Finds none in Kafka, or below the feature level of roles. */
+bool inventory_read_role_members(struct inventory *v);
 /* The values are producer ids. With `committed`, reads only the transactional
  * ids whose last transaction has committed. */
 bool inventory_read_transactions(struct inventory *v, bool committed);

@@ -18,7 +18,8 @@
         {"exclude-topics", 0, "REGEX", "do not mirror these topics"},          \
         {"groups", 0, "REGEX", "sync offsets of these groups (default: all)"}, \
         {"exclude-groups", 0, "REGEX", "do not sync offsets of these groups"}, \
-        {"sync-acls", 0, NULL, "also copy ACLs"},                              \
+        {"sync-acls", 0, NULL,                                                 \
+         "also copy ACLs, and the members of their roles"},                    \
         {"tiered", 0, NULL, "tier new mirrors, except compacted ones"},        \
         {"replicas", 'r', "NUMBER", "replication factor of new mirrors"},      \
     {                                                                          \
