@@ -383,7 +383,7 @@ START_TEST(test_backup__a_changed_manifest_is_rejected)
         bytes.data[i] ^= 1;
     }
     ck_assert_ptr_null(problem_of(&bytes, bytes.size));
-    put_i16(bytes.data + 8, MANIFEST_VERSION_TIER + 1);
+    put_i16(bytes.data + 8, MANIFEST_VERSION_ROLES + 1);
     put_u32(bytes.data + bytes.size - 4, crc32c(0, bytes.data, bytes.size - 4));
     ck_assert_ptr_nonnull(
         strstr(problem_of(&bytes, bytes.size), "newer release"));

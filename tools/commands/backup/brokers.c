@@ -269,9 +269,7 @@ void *leader_batch_find(struct leader_batch *batch, const struct uuid *topic,
 }
 
 /* ---- the whole ----------------------------------------------------------- */
-/* Checks the cluster's feature level, because an older broker would close the
- * connection without an explanation. */
-static bool check_level(struct brokers *b)
+int brokers_level(struct brokers *b)
 {
     const struct api_versions_request in = {
         .client_software_name = WIRE_STR("flotilla"),
@@ -280,10 +278,19 @@ static bool check_level(struct brokers *b)
     const struct exchange x = {API_API_VERSIONS, 3, &in, &out};
     (void)brokers_request(b, WIRE_NULL_STR, &x);
     for (int i = 0; i < out.n_finalized_features; i++) {
-        if (wire_str_is(out.finalized_features[i].name, FEATURE_LEVEL) &&
-            out.finalized_features[i].max_version_level >= LEVEL_LINKS) {
-            return true;
+        if (wire_str_is(out.finalized_features[i].name, FEATURE_LEVEL)) {
+            return out.finalized_features[i].max_version_level;
         }
+    }
+    return LEVEL_NONE;
+}
+
+/* Checks the cluster's feature level, because an older broker would close the
+ * connection without an explanation. */
+static bool check_level(struct brokers *b)
+{
+    if (brokers_level(b) >= LEVEL_LINKS) {
+        return true;
     }
     return brokers_fail(b, EXIT_FAILED,
                         "Backup and restore need a Flotilla cluster at feature "

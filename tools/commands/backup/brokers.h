@@ -66,6 +66,9 @@ bool brokers_call_end(struct brokers *b, node_id to, const struct exchange *x,
 int16_t brokers_request(struct brokers *b, struct wire_str group,
                         const struct exchange *x);
 
+/* Requests the cluster's feature level. Returns 0 for Kafka, or on failure. */
+int brokers_level(struct brokers *b);
+
 /* As of the latest metadata. 0 if the topic is unknown. */
 int32_t brokers_partition_count(const struct brokers *b,
                                 const struct uuid *topic);

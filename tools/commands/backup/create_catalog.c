@@ -5,6 +5,7 @@
 #include "metadata/image/image.h"
 #include "metadata/registry/registry_topic.h"
 #include "schema/backup_catalog.h"
+#include "metadata/security/roles.h"
 #include "schema/describe_acls.h"
 #include "schema/describe_share_group_offsets.h"
 #include "schema/describe_share_state.h"
@@ -274,8 +275,9 @@ static bool read_acls(struct backup *b)
         .operation = any,
         .permission_type = any};
     struct describe_acls_response out;
-    const struct exchange x = {API_DESCRIBE_ACLS, 2, &in, &out};
+    const struct exchange x = {API_DESCRIBE_ACLS, 3, &in, &out};
     struct backup_manifest *m = &b->manifest;
+    bool has_roles = brokers_level(&b->brokers) >= LEVEL_ACL_ROLES;
     int16_t error = brokers_request(&b->brokers, WIRE_NULL_STR, &x);
     size_t n = 0;
     for (int32_t i = 0; i < out.n_resources; i++) {
@@ -295,6 +297,13 @@ static bool read_acls(struct backup *b)
                 .operation = r->acls[k].operation,
                 .permission_type = r->acls[k].permission_type};
         }
+    }
+    m->has_members = false;
+    for (int32_t i = 0; has_roles && !m->has_members && i < m->n_acls; i++) {
+        struct arena texts = {0};
+        const struct acl acl = manifest_acl(&m->acls[i], &texts);
+        m->has_members = acl_is_membership(&acl);
+        arena_free(&texts);
     }
     return error == KAFKA_SECURITY_DISABLED ||
            brokers_check(&b->brokers, error, out.error_message,

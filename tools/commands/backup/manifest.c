@@ -9,6 +9,7 @@
 #include "metadata/image/image.h"
 #include "metadata/limits.h"
 #include "metadata/registry/registry_topic.h"
+#include "net/api/security/acl_wire.h"
 
 #define MAGIC "FLOTBKUP"
 #define MAGIC_SIZE 8
@@ -20,9 +21,10 @@
 void manifest_encode(const struct backup_manifest *manifest, struct buffer *out)
 {
     struct wire_writer w;
-    int16_t version =
-        manifest->tier_url.n > 0 ? MANIFEST_VERSION_TIER : MANIFEST_VERSION;
-    for (int32_t t = 0; version == MANIFEST_VERSION && t < manifest->n_topics;
+    int16_t version = manifest->has_members      ? MANIFEST_VERSION_ROLES
+                      : manifest->tier_url.n > 0 ? MANIFEST_VERSION_TIER
+                                                 : MANIFEST_VERSION;
+    for (int32_t t = 0; manifest->tier_url.n <= 0 && t < manifest->n_topics;
          t++) {
         for (int32_t p = 0; p < manifest->topics[t].n_partitions; p++) {
             ASSERT(manifest->topics[t].partitions[p].tier.n <= 0);
@@ -137,7 +139,7 @@ const char *manifest_decode(const uint8_t *data, size_t size,
         return "it is corrupt (checksum mismatch)";
     }
     int16_t version = get_i16(data + MAGIC_SIZE);
-    if (!is_within(version, MANIFEST_VERSION, MANIFEST_VERSION_TIER)) {
+    if (!is_within(version, MANIFEST_VERSION, MANIFEST_VERSION_ROLES)) {
         return "its format version needs a newer release of Flotilla";
     }
     wire_reader_init(&r, data + HEADER_SIZE, size - HEADER_SIZE);
@@ -145,6 +147,20 @@ const char *manifest_decode(const uint8_t *data, size_t size,
     return r.err == ERR_OK && wire_left(&r) == 0 && is_valid(out)
                ? NULL
                : "its contents are invalid";
+}
+
+struct acl manifest_acl(const struct backup_manifest_acl *acl,
+                        struct arena *arena)
+{
+    const struct create_acls_request_creation creation = {
+        .resource_type = acl->resource_type,
+        .resource_name = acl->resource_name,
+        .resource_pattern_type = acl->pattern_type,
+        .principal = acl->principal,
+        .host = acl->host,
+        .operation = acl->operation,
+        .permission_type = acl->permission_type};
+    return acl_from_wire(&creation, arena);
 }
 
 struct wire_str manifest_config(const struct backup_manifest_topic *topic,

@@ -5,6 +5,7 @@
 #define TOOLS_COMMANDS_BACKUP_MANIFEST_H
 
 #include "base/buffer.h"
+#include "metadata/security/acl.h"
 #include "partition/tier/tier_list.h"
 #include "schema/backup_manifest.h"
 
@@ -12,6 +13,9 @@
 /* The version of a manifest with a `tier_url`. An older release must reject it,
  * or it would restore the snapshot without the tiered records. */
 #define MANIFEST_VERSION_TIER 2
+/* The version of a manifest with `has_members`. An older release must reject
+ * it, or it could restore Deny ACLs of roles where they deny nobody. */
+#define MANIFEST_VERSION_ROLES 3
 /* The maximum size of a manifest: enough for twenty million data files. */
 #define MANIFEST_BYTES_MAX ((size_t)1 << 30)
 /* A data file is closed at this size, which the last fetch may exceed. */
@@ -66,5 +70,7 @@ struct manifest_walk {
 };
 const struct backup_manifest_file *manifest_next_file(
     struct manifest_walk *walk);
+struct acl manifest_acl(const struct backup_manifest_acl *acl,
+                        struct arena *arena);
 
 #endif

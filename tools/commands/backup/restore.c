@@ -390,6 +390,7 @@ static void print_result(const struct restore *r, bool dry_run)
                   (json_int_t)r->settings, "acls", (json_int_t)r->acls);
     json_object_set_new(result, "offsets_after_snapshot",
                         json_integer(r->newer_offsets));
+    json_object_set_new(result, "role_members", json_integer(r->role_members));
     if (cli_output(r->brokers.cli) == OUTPUT_JSON) {
         output_json(result);
     } else {
@@ -398,8 +399,12 @@ static void print_result(const struct restore *r, bool dry_run)
         if (!dry_run) {
             printf("\nRestored from snapshot %" PRId64 ". Groups: %" PRId64
                    ". Users, quotas and group settings: %" PRId64
-                   ". ACLs: %" PRId64 ".\n",
+                   ". ACLs: %" PRId64 ".",
                    r->manifest.number, r->groups, r->settings, r->acls);
+            if (r->role_members > 0) {
+                printf(" Members of roles: %" PRId64 ".", r->role_members);
+            }
+            putchar('\n');
         }
         if (r->newer_offsets > 0) {
             printf("This includes %" PRId64
@@ -439,6 +444,7 @@ static int run(struct restore *r, const struct cli *cli)
 {
     bool dry_run = cli_has(cli, "dry-run");
     if (!brokers_open(&r->brokers, cli, permissions) ||
+        (!cli_has(cli, "topic") && !restore_check_roles(r)) ||
         !restore_topics(r, RESTORE_VALIDATE) || !restore_check_tier(r) ||
         (r->attach && !restore_check_attach(r)) || !restore_check_schemas(r)) {
         return r->brokers.status;

@@ -42,8 +42,8 @@ struct restore {
     struct arena arena;
     struct target_topic *topics;
     int32_t n_topics;
-    struct target_topic *by_name, *by_id; /* uthash */
-    int64_t groups, settings, acls;       /* how many were restored */
+    struct target_topic *by_name, *by_id;         /* uthash */
+    int64_t groups, settings, acls, role_members; /* how many were restored */
     json_t *skipped_offsets;
     /* The snapshot's groups that have settings, by name. */
     struct name_table group_settings;
@@ -70,6 +70,12 @@ void restore_note_group(const struct restore *r, struct wire_str group,
 void restore_report_other_groups(struct restore *r);
 /* Restores users, quotas and the settings of the other groups. */
 bool restore_settings(struct restore *r);
+
+/* restore_acls.c */
+/* Fails if the cluster could not enforce the snapshot's roles, and warns of
+ * ACLs whose meaning would change. Call before anything is restored. */
+bool restore_check_roles(struct restore *r);
+/* Restores the ACLs and the members of roles. */
 bool restore_acls(struct restore *r);
 
 /* restore_newer.c */

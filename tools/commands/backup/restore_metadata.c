@@ -1,5 +1,4 @@
-/* Restores topics, users, quotas, group settings and ACLs. */
-#include "schema/create_acls.h"
+/* Restores topics, users, quotas and group settings. */
 #include "schema/restore_settings.h"
 #include "schema/restore_topics.h"
 #include "tools/commands/backup/restore.h"
@@ -373,67 +372,4 @@ bool restore_settings(struct restore *r)
         }
     }
     return ok && (in.n_resources == 0 || send_settings(r, &in));
-}
-
-/* ---- ACLs ---------------------------------------------------------------- */
-/* Denials come before grants, so an interruption allows nothing extra. ACLs of
- * the cluster come last, because they may lock this command out. */
-#define ACL_RANKS 4
-static int rank(const struct backup_manifest_acl *acl)
-{
-    return (acl->resource_type == ACL_CLUSTER ? 2 : 0) +
-           (acl->permission_type == ACL_ALLOW ? 1 : 0);
-}
-
-static struct create_acls_request_creation *ordered_acls(struct restore *r)
-{
-    const struct backup_manifest *m = &r->manifest;
-    struct create_acls_request_creation *all =
-        arena_array(&r->arena, (size_t)m->n_acls, sizeof *all);
-    int32_t n = 0;
-    for (int wanted = 0; wanted < ACL_RANKS; wanted++) {
-        for (const struct backup_manifest_acl *a = m->acls;
-             a < m->acls + m->n_acls; a++) {
-            if (rank(a) == wanted) {
-                all[n++] = (struct create_acls_request_creation){
-                    .resource_type = a->resource_type,
-                    .resource_name = a->resource_name,
-                    .resource_pattern_type = a->pattern_type,
-                    .principal = a->principal,
-                    .host = a->host,
-                    .operation = a->operation,
-                    .permission_type = a->permission_type};
-            }
-        }
-    }
-    return all;
-}
-
-bool restore_acls(struct restore *r)
-{
-    int32_t left = r->manifest.n_acls;
-    struct create_acls_request in = {.creations =
-                                         left > 0 ? ordered_acls(r) : NULL};
-    struct create_acls_response out;
-    const struct exchange x = {API_CREATE_ACLS, 2, &in, &out};
-    for (; left > 0; left -= in.n_creations) {
-        in.creations += in.n_creations;
-        in.n_creations = (left - 1) % LIMIT_METADATA_ITEMS +
-                         1; /* only the first request may be short */
-        int16_t error = brokers_request(&r->brokers, WIRE_NULL_STR, &x);
-        if (error == KAFKA_SECURITY_DISABLED) {
-            r->incomplete = true;
-            cli_fail(r->brokers.cli, EXIT_PARTLY,
-                     "The ACLs were not restored, because the cluster has no "
-                     "authorizer (SECURITY_DISABLED). Set "
-                     "authorizer.class.name, and run the command again.");
-            return true;
-        }
-        if (!brokers_check(&r->brokers, error, WIRE_NULL_STR,
-                           "restore the ACLs")) {
-            return false;
-        }
-        r->acls += in.n_creations;
-    }
-    return true;
 }
