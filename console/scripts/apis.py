@@ -95,7 +95,22 @@ def acl_operations(request: Json) -> Json:
     summary = "Create ACLs with the command line's input rules"
     post = operation("add_acls", summary, acls, "query", validate_only=SCALARS["bool"])
     post["requestBody"] = {"required": True, **content(request)}
-    return {"get": operation("list_acls", "List the ACLs with their warnings", acls), "post": post}
+    members = {"members": {"type": "array", "items": role_member()}, "has_roles": SCALARS["bool"]}
+    listed = object_of(acls["properties"] | members)
+    summary = "List the ACLs and the members of roles, with their warnings"
+    return {"get": operation("list_acls", summary, listed), "post": post}
+
+
+def role_member() -> Json:
+    return object_of({"role": STRING, "member": STRING, "warning": {"type": ["string", "null"]}})
+
+
+def role_operations() -> Json:
+    summary = "Add a member, User:NAME or Group:NAME, to a role"
+    post = operation("add_member", summary, role_member(), "query", validate_only=SCALARS["bool"])
+    request = object_of({"role": STRING, "member": STRING})
+    post["requestBody"] = {"required": True, **content(request)}
+    return {"post": post}
 
 
 def risk_list() -> Json:
@@ -176,6 +191,7 @@ def paths() -> Iterator[tuple[str, Json]]:
         yield f"/v1/admin/{name}", {"post": post}
         if name == "create_acls":
             yield "/v1/acls", acl_operations(request)
+            yield "/v1/roles", role_operations()
             summary = "Say what removing the one listed ACL would expose"
             yield "/v1/risks/acl", risk_operation("acl_risks", summary, request)
 

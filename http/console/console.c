@@ -19,6 +19,7 @@ static const struct rest_route routes[] = {
     {"POST", "/v1/admin/{api}", console_post_admin, 0},
     {"GET", "/v1/acls", console_get_acls, REST_NO_QUERY},
     {"POST", "/v1/acls", console_post_acls, 0},
+    {"POST", "/v1/roles", console_post_roles, 0},
     {"POST", "/v1/risks", console_post_risks, REST_NO_QUERY},
     {"POST", "/v1/risks/acl", console_post_acl_risks, REST_NO_QUERY},
     {"POST", "/v1/groups/{group}/redrive", console_post_redrive, REST_NO_QUERY},

@@ -20,6 +20,7 @@ void console_post_admin(struct rest_call *call);
 /* acls.c */
 void console_get_acls(struct rest_call *call);
 void console_post_acls(struct rest_call *call);
+void console_post_roles(struct rest_call *call);
 
 /* redrive.c */
 void console_post_redrive(struct rest_call *call);

@@ -15,6 +15,7 @@ import { Schemas } from "../pages/schemas/Subjects";
 import { Acls } from "../pages/security/Acls";
 import { Audit } from "../pages/security/Audit";
 import { Quotas } from "../pages/security/Quotas";
+import { RolePage, Roles } from "../pages/security/Roles";
 import { Users } from "../pages/security/Users";
 import { Transactions } from "../pages/Transactions";
 import { TopicPage } from "../pages/topics/TopicPage";
@@ -50,6 +51,7 @@ export const SECTIONS: Section[] = [
   { path: "links", title: "Links", icon: "links", Index: Links, Detail: LinkPage },
   { path: "clients", title: "Clients", icon: "clients", Index: Clients },
   { path: "users", title: "Users", icon: "user", heading: "Security", Index: Users },
+  { path: "roles", title: "Roles", icon: "roles", Index: Roles, Detail: RolePage },
   { path: "acls", title: "ACLs", icon: "lock", Index: Acls },
   { path: "quotas", title: "Quotas", icon: "quotas", Index: Quotas },
   { path: "audit", title: "Audit log", icon: "audit", Index: Audit },

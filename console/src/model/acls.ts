@@ -3,6 +3,7 @@
 import { admin } from "../api/admin";
 import { request } from "../api/http";
 import { OPERATIONS, type Operation, onCluster } from "../api/permissions";
+import { useQuery } from "../lib/query";
 
 export interface Acl {
   principal: string;
@@ -16,12 +17,27 @@ export interface Acl {
   warning?: string | null;
 }
 
+export interface Member {
+  role: string;
+  /** `User:NAME` or `Group:NAME`. */
+  member: string;
+  warning?: string | null;
+}
+
+export interface Access {
+  acls: Acl[];
+  members: Member[];
+  /** False until the cluster's upgrade is finalized. */
+  has_roles: boolean;
+}
+
 export const DENY = 2;
 export const ALLOW = 3;
 export const LITERAL = 3;
 export const PREFIXED = 4;
 export const TOPIC = 2;
 export const CLUSTER = 4;
+export const USER = 7;
 export const CLUSTER_NAME = "kafka-cluster";
 
 export const RESOURCES = new Map<number, { name: string; operations: Operation[] }>([
@@ -67,14 +83,14 @@ export const RESOURCES = new Map<number, { name: string; operations: Operation[]
   ],
   [5, { name: "Transactional id", operations: ["Write", "Describe", "All"] }],
   [6, { name: "Delegation token", operations: ["Describe", "All"] }],
-  [7, { name: "User", operations: ["CreateTokens", "DescribeTokens", "All"] }],
+  [USER, { name: "User", operations: ["CreateTokens", "DescribeTokens", "All"] }],
 ]);
 
 export const operationName = ({ operation }: Acl) =>
   Object.entries(OPERATIONS).find(([, code]) => code === operation)?.[0] ?? String(operation);
 
-export const loadAcls = async () =>
-  (await request<{ acls: Acl[] }>("GET", ["acls"], { needs: onCluster("Describe") })).acls;
+export const useAccess = () =>
+  useQuery(["acls"], () => request<Access>("GET", ["acls"], { needs: onCluster("Describe") }));
 
 /** The broker interprets what the user typed, and returns the ACLs that this means. */
 export async function createAcls(creations: Acl[], validateOnly = false): Promise<Acl[]> {

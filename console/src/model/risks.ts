@@ -77,4 +77,5 @@ export function settingChange(resource: Resource, config: Config, value: string 
   };
 }
 
+export const aclAddition = (acl: Acl) => ({ operation: "add-acl", acl });
 export const aclRemoval = ({ warning: _, ...acl }: Acl) => ({ operation: "remove-acl", acl });

@@ -129,12 +129,12 @@ export function Facts({ facts }: { facts: Record<string, ComponentChildren> }) {
   );
 }
 
-/** A link to a topic, group, subject, broker or cluster link. */
+/** A link to a topic, group, subject, broker, cluster link or role. */
 export function Name({
   kind,
   name,
 }: {
-  kind: "topics" | "groups" | "schemas" | "brokers" | "links";
+  kind: "topics" | "groups" | "schemas" | "brokers" | "links" | "roles";
   name: string | number;
 }) {
   const text = kind === "brokers" ? `Broker ${name}` : String(name);

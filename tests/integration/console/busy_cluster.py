@@ -79,6 +79,8 @@ def prepare(cluster):
         cluster.call(f"acl allow {user} read group:{user}-*")
         cluster.call(f"acl deny {user} delete topic:*")
         cluster.call(f"quota set producer_byte_rate=10485760 --user {user}")
+    cluster.call("role add billing checkout Group:Finance-Engineers --yes")
+    cluster.call("acl allow Role:billing read topic:payments")
     cluster.call("config set moves.bytes.per.second=50000")
     cluster.call("partition move archive/0 --to 1,2,3 --no-wait")
 

@@ -30,7 +30,10 @@ def test_files_are_public_small_and_under_a_strict_policy(cluster):
 
 
 def test_every_route_needs_a_login_and_matches_its_description(cluster):
-    bodies = {"describe_acls": {"resource_type_filter": 1, "operation": 1, "permission_type": 1}}
+    bodies = {
+        "describe_acls": {"resource_type_filter": 1, "operation": 1, "permission_type": 1},
+        "add_member": {"role": "described", "member": "Group:g"},
+    }
     paths = cluster.http("/v1/console/openapi.json").body["paths"]
     for path, method, operation in [(p, *pair) for p in paths for pair in paths[p].items()]:
         body = bodies.get(operation["operationId"], {}) if method == "post" else None
@@ -43,6 +46,7 @@ def test_every_route_needs_a_login_and_matches_its_description(cluster):
                 response.body,
                 operation["responses"]["200"]["content"]["application/json"]["schema"],
             )
+    cluster.call("role delete described --yes")
 
 
 @pytest.mark.parametrize(

@@ -18,7 +18,7 @@ def test_login_keeps_the_link_and_ends_with_the_user(visitor, cluster):
     log_in(PASSWORD)
     visitor.shows("Permission denied")  # navigating before the reload would cancel it
     visitor.shows("Audit log")
-    for path in "users", "acls", "quotas", "moves", "clients", "topics/x", "groups/x":
+    for path in "users", "roles", "acls", "quotas", "moves", "clients", "topics/x", "groups/x":
         visitor.open(path)
         visitor.shows("Permission denied")
     visitor.open("")

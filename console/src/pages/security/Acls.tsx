@@ -1,9 +1,12 @@
+import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { hasCode } from "../../api/http";
 import { OPERATIONS, type Operation, onCluster } from "../../api/permissions";
 import { plural } from "../../lib/format";
 import { useQuery } from "../../lib/query";
+import { link } from "../../lib/router";
 import {
+  type Access,
   type Acl,
   ALLOW,
   CLUSTER,
@@ -12,13 +15,14 @@ import {
   DENY,
   deleteAcl,
   LITERAL,
-  loadAcls,
   operationName,
   PREFIXED,
   RESOURCES,
   TOPIC,
+  useAccess,
 } from "../../model/acls";
 import { aclRemoval, usePreview } from "../../model/risks";
+import { roleOf } from "../../model/roles";
 import { ChangeButton } from "../../ui/ChangeButton";
 import { Checkbox, Input, Select } from "../../ui/controls";
 import { FormDialog } from "../../ui/Dialog";
@@ -43,9 +47,9 @@ function sentence(rule: Rule, operations: string[]): string {
   return `${permission(rule)} ${operations.join(", ")} on ${resourcePhrase(rule)} for ${rule.principal}, from ${rule.host === "*" ? "any host" : rule.host}.`;
 }
 
-function CreateAcls() {
+function CreateAcls({ principal = "" }: { principal?: string }) {
   const [draft, setDraft] = useState<Rule>({
-    principal: "",
+    principal,
     host: "",
     permission_type: ALLOW,
     resource_type: TOPIC,
@@ -78,7 +82,7 @@ function CreateAcls() {
   return (
     <FormDialog title="Create ACLs" action="Create" wide disabled={!meant} run={run}>
       <div class="fields">
-        <Input label="Principal" placeholder="User:name" {...bind("principal")} />
+        <Input label="Principal" placeholder="User:name or Role:name" {...bind("principal")} />
         <Select
           label="Permission"
           options={[
@@ -155,18 +159,8 @@ function DeleteAcl({ acl }: { acl: Acl }) {
   );
 }
 
-const COLUMNS: Column<Acl>[] = [
-  {
-    title: "Principal",
-    value: (acl) => acl.principal,
-    cell: (acl) => (
-      <>
-        <span class="name">{acl.principal}</span>
-        {acl.warning && <p class="toned warn">{acl.warning}</p>}
-      </>
-    ),
-    kind: "wrap",
-  },
+/** All but the principal. */
+export const ACL_COLUMNS: Column<Acl>[] = [
   {
     title: "Permission",
     value: permission,
@@ -189,49 +183,83 @@ const COLUMNS: Column<Acl>[] = [
   )),
 ];
 
+function Principal({ acl }: { acl: Acl }) {
+  const role = roleOf(acl);
+  return (
+    <>
+      {role ? (
+        <a class="name" href={link(["roles", role])}>
+          {acl.principal}
+        </a>
+      ) : (
+        <span class="name">{acl.principal}</span>
+      )}
+      {acl.warning && <p class="toned warn">{acl.warning}</p>}
+    </>
+  );
+}
+
+const COLUMNS: Column<Acl>[] = [
+  {
+    title: "Principal",
+    value: (acl) => acl.principal,
+    cell: (acl) => <Principal acl={acl} />,
+    kind: "wrap",
+  },
+  ...ACL_COLUMNS,
+];
+
+export function CreateAclsButton({ principal }: { principal?: string }) {
+  return (
+    <ChangeButton
+      kind="primary"
+      icon="plus"
+      needs={[onCluster("Alter")]}
+      dialog={<CreateAcls principal={principal} />}
+    >
+      Create ACLs
+    </ChangeButton>
+  );
+}
+
+/** Renders the ACLs and roles, or why there are none. */
+export function LoadedAccess({ children }: { children: (access: Access) => ComponentChildren }) {
+  const query = useAccess();
+  return hasCode(query.error, "SECURITY_DISABLED") ? (
+    <Empty icon="lock" title="Authorization is off">
+      Every client may do everything. To use ACLs, set <code>authorizer.class.name</code> and{" "}
+      <code>super.users</code> on all brokers.
+    </Empty>
+  ) : (
+    <Loaded query={query}>{children}</Loaded>
+  );
+}
+
 export function Acls() {
-  const query = useQuery(["acls"], loadAcls);
+  const access = useAccess().data;
   return (
     <Page
       title="ACLs"
       about="The same rules apply to Kafka clients, the REST API and this console. Deny overrides Allow."
-      actions={
-        query.data && (
-          <ChangeButton
-            kind="primary"
-            icon="plus"
-            needs={[onCluster("Alter")]}
-            dialog={<CreateAcls />}
-          >
-            Create ACLs
-          </ChangeButton>
-        )
-      }
+      actions={access && <CreateAclsButton />}
     >
       <Card>
-        {hasCode(query.error, "SECURITY_DISABLED") ? (
-          <Empty icon="lock" title="Authorization is off">
-            Every client may do everything. To use ACLs, set <code>authorizer.class.name</code> and{" "}
-            <code>super.users</code> on all brokers.
-          </Empty>
-        ) : (
-          <Loaded query={query}>
-            {(acls) => (
-              <FilteredTable
-                noun="ACLs"
-                rows={acls}
-                rowKey={(acl) => JSON.stringify(acl)}
-                columns={COLUMNS}
-                sort="Principal"
-                empty={
-                  <Empty icon="lock" title="No ACLs">
-                    Create ACLs to give users access to topics and groups.
-                  </Empty>
-                }
-              />
-            )}
-          </Loaded>
-        )}
+        <LoadedAccess>
+          {({ acls }) => (
+            <FilteredTable
+              noun="ACLs"
+              rows={acls}
+              rowKey={(acl) => JSON.stringify(acl)}
+              columns={COLUMNS}
+              sort="Principal"
+              empty={
+                <Empty icon="lock" title="No ACLs">
+                  Create ACLs to give users access to topics and groups.
+                </Empty>
+              }
+            />
+          )}
+        </LoadedAccess>
       </Card>
     </Page>
   );

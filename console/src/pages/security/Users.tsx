@@ -1,14 +1,17 @@
-import { useState } from "preact/hooks";
+import { Fragment } from "preact";
+import { useMemo, useState } from "preact/hooks";
 import { admin, type ResponseOf } from "../../api/admin";
 import { onCluster } from "../../api/permissions";
 import { fromText, toBase64 } from "../../decode/bytes";
 import { useQuery } from "../../lib/query";
 import { link } from "../../lib/router";
+import { useAccess } from "../../model/acls";
 import { usePreview } from "../../model/risks";
+import { rolesByMember } from "../../model/roles";
 import { ChangeButton } from "../../ui/ChangeButton";
 import { Input } from "../../ui/controls";
 import { FormDialog } from "../../ui/Dialog";
-import { Card, Facts, Page } from "../../ui/layout";
+import { Card, Facts, Name, Page } from "../../ui/layout";
 import { Empty, Loaded, Notice } from "../../ui/status";
 import { actions, type Column, FilteredTable } from "../../ui/Table";
 import { Risks } from "../Risks";
@@ -115,14 +118,33 @@ function DeleteUser({ user }: { user: User }) {
   };
   return (
     <FormDialog title={`Delete the user ${user.user}?`} action="Delete user" destructive run={run}>
-      <p>Clients can no longer log in with this user's password. Its ACLs and quotas stay.</p>
+      <p>
+        Clients can no longer log in with this user's password. Its ACLs, roles and quotas stay.
+      </p>
       <Facts facts={{ "Credentials to delete": mechanismsOf(user) }} />
       <Risks query={usePreview({ operation: "delete-user", name: user.user })} />
     </FormDialog>
   );
 }
 
-const COLUMNS: Column<User>[] = [
+function rolesColumn(roles: Map<string, string[]>): Column<User> {
+  const of = (u: User) => roles.get(`User:${u.user}`) ?? [];
+  return {
+    title: "Roles",
+    value: (u) => of(u).join(", "),
+    cell: (u) =>
+      of(u).map((role, i) => (
+        <Fragment key={role}>
+          {i > 0 && ", "}
+          <Name kind="roles" name={role} />
+        </Fragment>
+      )),
+    kind: "wrap",
+  };
+}
+
+/** The column of roles is shown if the cluster has any members. */
+const columnsWith = (roles: Map<string, string[]>): Column<User>[] => [
   {
     title: "User",
     value: (u) => u.user,
@@ -130,6 +152,7 @@ const COLUMNS: Column<User>[] = [
     kind: "wrap",
   },
   { title: "Mechanisms", value: mechanismsOf },
+  ...(roles.size > 0 ? [rolesColumn(roles)] : []),
   {
     title: "Permissions",
     cell: (u) => <a href={link(["acls"], { q: `User:${u.user}` })}>View ACLs</a>,
@@ -148,6 +171,8 @@ const COLUMNS: Column<User>[] = [
 
 export function Users() {
   const query = useUsers();
+  const members = useAccess().data?.members;
+  const columns = useMemo(() => columnsWith(rolesByMember(members ?? [])), [members]);
   return (
     <Page
       title="Users"
@@ -172,7 +197,7 @@ export function Users() {
               noun="users"
               rows={users}
               rowKey={(u) => u.user}
-              columns={COLUMNS}
+              columns={columns}
               sort="User"
               empty={
                 <Empty icon="user" title="No users">
