@@ -16,4 +16,19 @@
 #define LIMIT_HTTPS_MS 10000
 #define LIMIT_HTTPS_AGAIN_MS 10000
 
+/* The size of a URL of the console's identity provider, and of console.url. */
+#define LIMIT_OIDC_URL 1024
+/* The longest return address of a login, which is stored in a cookie. */
+#define LIMIT_OIDC_PAGE 1024
+/* The largest discovery document, which is parsed on the event loop. Providers
+ * send less than 10 KB. */
+#define LIMIT_OIDC_DISCOVERY ((size_t)48 << 10)
+/* The largest response of the token endpoint: three tokens, each with more than
+ * a thousand groups. */
+#define LIMIT_OIDC_RESPONSE ((size_t)256 << 10)
+/* A broker sends a burst of token requests, and then one per interval. With
+ * LIMIT_HTTPS_MS, this bounds the requests in flight to 100. */
+#define LIMIT_OIDC_BURST 50
+#define LIMIT_OIDC_INTERVAL_MS 200
+
 #endif

@@ -6,12 +6,11 @@
 
 bool config_is_secret_key(const char *name)
 {
-    static const char *const ends[] = {"delegation.token.secret.key",
-                                       "sasl.jaas.config",
-                                       "ssl.key.password",
-                                       "ssl.keystore.key",
-                                       "ssl.keystore.password",
-                                       "tier.s3.secret.access.key"};
+    static const char *const ends[] = {
+        "console.oidc.client.secret", "delegation.token.secret.key",
+        "sasl.jaas.config",           "ssl.key.password",
+        "ssl.keystore.key",           "ssl.keystore.password",
+        "tier.s3.secret.access.key"};
     size_t size = strlen(name);
     for (size_t i = 0; i < sizeof ends / sizeof *ends; i++) {
         size_t n = strlen(ends[i]);
@@ -38,6 +37,7 @@ bool config_is_security_key(const char *name)
      * no effect on a broker. */
     const char *sasl = strstr(name, "sasl.");
     return strncmp(name, "ssl.", 4) == 0 ||
+           strncmp(name, "console.oidc.", 13) == 0 ||
            (sasl != NULL && is_misspelt_sasl_key(sasl)) ||
            strstr(name, "sasl.server.callback.handler.class") != NULL ||
            strstr(name, ".max.reauth.ms") != NULL ||

@@ -454,6 +454,46 @@ const struct config_key config_broker_table[] = {
         "clients with tokens must, when the token expires."),
     STATIC("console.cluster.name", STRING, "", INT64_MIN, INT64_MAX, NULL,
         "A name, such as Production, that the console shows on every page."),
+    STATIC("console.oidc.client.auth.method", STRING, "client_secret_basic",
+        INT64_MIN, INT64_MAX, "client_secret_basic|client_secret_post",
+        "How the broker sends console.oidc.client.secret to the identity "
+        "provider."),
+    STATIC("console.oidc.client.id", STRING, "",
+        INT64_MIN, INT64_MAX, NULL,
+        "The console's client id at the identity provider."),
+    STATIC("console.oidc.client.secret", PASSWORD, NULL,
+        INT64_MIN, INT64_MAX, NULL,
+        "The console's client secret. Unset for a public client."),
+    STATIC("console.oidc.groups.claim.name", STRING, "groups",
+        INT64_MIN, INT64_MAX, NULL,
+        "The ID token's claim with the person's groups: a name, or a path "
+        "such as realm_access.roles. Empty reads no groups."),
+    STATIC("console.oidc.issuer", STRING, "",
+        INT64_MIN, INT64_MAX, NULL,
+        "Issuer URL of the OpenID Connect provider for single sign-on to the "
+        "console. Empty disables single sign-on."),
+    STATIC("console.oidc.scopes", LIST, "profile",
+        INT64_MIN, INT64_MAX, NULL,
+        "The scopes that a console login requests besides openid."),
+    STATIC("console.oidc.session.lifetime.ms", LONG, "3600000",
+        1000, 86400000, NULL,
+        "Time after which the console repeats the login at the identity "
+        "provider, and so reads the person's groups again."),
+    STATIC("console.oidc.ssl.truststore.location", STRING, "",
+        INT64_MIN, INT64_MAX, NULL,
+        "PEM, PKCS12 or JKS file that verifies the identity provider's "
+        "certificate. Empty uses the system's certificates."),
+    STATIC("console.oidc.ssl.truststore.password", PASSWORD, NULL,
+        INT64_MIN, INT64_MAX, NULL,
+        "Password of console.oidc.ssl.truststore.location, if it has one."),
+    STATIC("console.oidc.user.claim.name", STRING, "sub",
+        INT64_MIN, INT64_MAX, NULL,
+        "The ID token's claim with the user name. People must not be able to "
+        "change its value."),
+    STATIC("console.oidc.user.prefix", STRING, "oidc:",
+        INT64_MIN, INT64_MAX, NULL,
+        "Prefix of the user names of single sign-on, which keeps them apart "
+        "from the cluster's other users."),
     STATIC("console.schema.registry.basic.auth.user.info", PASSWORD, NULL,
         INT64_MIN, INT64_MAX, NULL, "USER:PASSWORD for the schema registry."),
     STATIC("console.schema.registry.ssl.truststore.location", STRING, "",
@@ -465,6 +505,10 @@ const struct config_key config_broker_table[] = {
         "External schema registry with which the console and the REST API "
         "decode records, as comma-separated URLs that are tried in order. "
         "Every user of http.listener can read its schemas."),
+    STATIC("console.url", STRING, "",
+        INT64_MIN, INT64_MAX, NULL,
+        "The URL at which people open the console, with any path prefix of a "
+        "proxy. Single sign-on needs it."),
     NO_OP("controlled.shutdown.enable", BOOLEAN, "true", true, INT64_MIN,
         INT64_MAX, NULL,
         "No effect: a broker always hands over its leaderships when it is "

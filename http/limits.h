@@ -72,6 +72,10 @@
 /* The largest token that may be stored in a cookie. Browsers drop cookies of
  * more than 4096 bytes. */
 #define LIMIT_REST_COOKIE 4000
+/* The time that a person has to log in at the identity provider, and the logins
+ * in progress in one browser. Proxies often limit the cookies to 8 KiB. */
+#define LIMIT_REST_LOGIN_MS 600000
+#define LIMIT_REST_LOGINS 4
 
 /* The most array elements in an admin request. The three bytes "{}," can become
  * a 100-byte struct, and the request is encoded on the event loop. */

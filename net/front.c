@@ -106,6 +106,12 @@ struct certificates *front_certificates(const struct broker *b)
     return ((struct shared *)broker_front_shared(b))->certificates;
 }
 
+struct oidc_provider *front_oidc(const struct broker *b)
+{
+    return jwks_console_provider(
+        ((struct shared *)broker_front_shared(b))->jwks);
+}
+
 /* The listener's index in `listeners`, or -1. */
 static int listener_at(const struct shared *shared, const char *name)
 {

@@ -53,6 +53,8 @@ struct certificates *front_certificates(const struct broker *b);
  * users. */
 const struct principal_rules *front_principals(const struct broker *b,
                                                const char *listener);
+/* The console's identity provider (auth/oauth/oidc_provider.h), or NULL. */
+struct oidc_provider *front_oidc(const struct broker *b);
 /* Returns NULL if the listener's clients need not log in. */
 const struct sasl_rules *front_sasl(const struct broker *b,
                                     const char *listener);

@@ -6,7 +6,10 @@
  * If a file is missing or invalid, the previous keys stay in use. The file may
  * be partly written, so the error is logged only if the next poll sees it too.
  * If a provider is unreachable at startup, the broker runs but is not ready,
- * logs the error, and retries every second. */
+ * logs the error, and retries every second.
+ *
+ * The console's key set has no listener, and readiness does not depend on it.
+ * Its URL comes from the provider's discovery document. */
 #include "auth/oauth/jwks.h"
 
 #include <stdio.h>
@@ -21,6 +24,7 @@
 #include "config/listeners.h"
 #include "auth/settings/security.h"
 #include "auth/oauth/https_get.h"
+#include "auth/oauth/oidc_provider.h"
 
 #define LOOK_MS 1000
 /* The longest that startup waits for an identity provider's keys before opening
@@ -36,6 +40,7 @@ struct set {
     struct https_get get;
     struct tls_context *context; /* verifies the provider's certificate */
     const char *jaas;
+    struct oidc_provider *console; /* NULL for a listener's keys */
     bool getting;
     bool tried; /* the first fetch has ended, with or without keys */
     bool has_keys;
@@ -43,9 +48,10 @@ struct set {
     void *came; /* a fetched document that awaits parsing, or NULL */
     size_t n_came;
     struct jws_slot *slot;
-    uint32_t crc;    /* CRC of the document that the current keys came from */
-    uint32_t failed; /* consecutive failed attempts to load the keys */
-    bool unreached;  /* the last fetch from the provider failed */
+    uint32_t crc;      /* CRC of the document that the current keys came from */
+    uint32_t failed;   /* consecutive failed attempts to load the keys */
+    bool unreached;    /* the last fetch from the provider failed */
+    bool undiscovered; /* the last discovery failed */
     /* State of the poll in progress. */
     void *data; /* the document to parse */
     size_t size;
@@ -57,7 +63,9 @@ struct set {
 };
 
 struct jwks {
-    struct env *env; /* NULL until polling starts */
+    const struct broker_config *config;
+    struct oidc_provider *console; /* NULL: none */
+    struct env *env;               /* NULL until polling starts */
     int n_getting;
     struct env_timer timer;
     struct env_work work;
@@ -70,14 +78,33 @@ struct jwks {
     void *tried_arg;
     struct env_timer await_timer;
     int n;
-    struct set list[CONFIG_LISTENERS_MAX];
+    struct set list[CONFIG_LISTENERS_MAX + 1];
 };
+
+static void add_console(struct jwks *all)
+{
+    struct oidc_settings settings;
+    if (!oidc_settings_read(all->config, &settings)) {
+        return;
+    }
+    struct set *set = &all->list[all->n++];
+    snprintf(set->listener, sizeof set->listener, "http.listener");
+    set->all = all;
+    set->url = settings.issuer;
+    set->refresh_ms = (uint64_t)settings.refresh_ms;
+    set->slot = jws_slot_new();
+    set->tried = true;
+    set->console = all->console = mem_zalloc(sizeof *all->console);
+    all->console->settings = settings;
+    all->console->keys = set->slot;
+}
 
 struct jwks *jwks_new(const struct broker_config *config)
 {
     struct jwks *all = mem_zalloc(sizeof *all);
     struct config_listeners l;
     char why[512]; /* ignored: the startup checks report any error */
+    all->config = config;
     if (config_listeners_read(config, &l, why, sizeof why) != ERR_OK) {
         return all;
     }
@@ -98,6 +125,7 @@ struct jwks *jwks_new(const struct broker_config *config)
             set->slot = jws_slot_new();
         }
     }
+    add_console(all);
     return all;
 }
 
@@ -109,7 +137,13 @@ void jwks_free(struct jwks *all)
         tls_context_free(all->list[i].context);
         mem_free(all->list[i].came);
     }
+    mem_free(all->console);
     mem_free(all);
+}
+
+struct oidc_provider *jwks_console_provider(const struct jwks *all)
+{
+    return all->console;
 }
 
 struct jws_slot *jwks_of(const struct jwks *all, const char *listener)
@@ -213,13 +247,37 @@ static void set_publish(struct set *set)
     set->tried = set->has_keys = true;
 }
 
+static enum err console_trust_read(struct set *set, struct env *env, char *why,
+                                   size_t why_size)
+{
+    const struct oidc_settings *s = &set->console->settings;
+    const struct https_trust trust = {
+        .path = s->truststore,
+        .password = s->truststore_password,
+        .server = "the identity provider",
+        .setting = "console.oidc.ssl.truststore.location"};
+    enum err e = https_trust_read(env, &trust, &set->context, why, why_size);
+    set->console->context = set->context;
+    return https_url_is_plain(s->issuer) && s->truststore[0] == '\0' ? ERR_OK
+                                                                     : e;
+}
+
 enum err jwks_load(struct jwks *all, struct env *env, char *why,
                    size_t why_size)
 {
+    if (oidc_settings_check(all->config, why, why_size) != ERR_OK) {
+        return ERR_INVALID;
+    }
     for (int i = 0; i < all->n; i++) {
         struct set *set = &all->list[i];
         char address[LIMIT_ADDRESS], problem[600];
         const char *path;
+        if (set->console != NULL) {
+            if (console_trust_read(set, env, why, why_size) != ERR_OK) {
+                return ERR_INVALID;
+            }
+            continue;
+        }
         if (set->file == NULL &&
             !https_url_read(set->url, address, sizeof address, &path)) {
             snprintf(why, why_size,
@@ -288,7 +346,7 @@ void jwks_await(struct jwks *all, void (*tried)(void *arg), void *arg)
 bool jwks_is_missing(const struct jwks *all, char *why, size_t why_size)
 {
     for (int i = 0; i < all->n; i++) {
-        if (!all->list[i].has_keys) {
+        if (!all->list[i].has_keys && all->list[i].console == NULL) {
             snprintf(why, why_size,
                      "listener %s has no OAuth keys yet from "
                      "sasl.oauthbearer.jwks.endpoint.url",
@@ -379,6 +437,37 @@ static void on_fetched(struct https_get *get, const void *data, size_t size,
     }
 }
 
+static void on_discovered(struct https_get *get, const void *data, size_t size,
+                          const char *why)
+{
+    struct set *set = get->arg;
+    struct jwks *all = set->all;
+    if (!all->stopped &&
+        oidc_provider_discovered(set->console, data, size, why)) {
+        set->undiscovered = false;
+        get->cb = on_fetched;
+        https_get_begin(get, set->context, set->console->endpoints.keys,
+                        LIMIT_JWS_SET);
+        return;
+    }
+    set->getting = false;
+    set->undiscovered = true;
+    all->n_getting--;
+    if (all->stopped) {
+        continue_close(all);
+    }
+}
+
+static void discover(struct set *set)
+{
+    struct arena arena = {0};
+    set->get.cb = on_discovered;
+    https_get_begin(&set->get, set->context,
+                    oidc_discovery_url(&set->console->settings, &arena),
+                    LIMIT_OIDC_DISCOVERY);
+    arena_free(&arena);
+}
+
 static bool is_due(struct set *set, uint64_t now)
 {
     uint64_t ago = now - set->asked_ms;
@@ -388,7 +477,8 @@ static bool is_due(struct set *set, uint64_t now)
     return set->asked_ms == 0 || ago >= set->refresh_ms ||
            (!set->has_keys && ago >= LOOK_MS) ||
            (ago >= LIMIT_HTTPS_AGAIN_MS &&
-            (set->failed > 0 || jws_slot_missed(set->slot)));
+            (set->failed > 0 || set->undiscovered ||
+             jws_slot_missed(set->slot)));
 }
 
 static void fetch(struct jwks *all)
@@ -402,7 +492,12 @@ static void fetch(struct jwks *all)
             all->n_getting++;
             set->get = (struct https_get){
                 .cb = on_fetched, .arg = set, .env = all->env};
-            https_get_begin(&set->get, set->context, set->url, LIMIT_JWS_SET);
+            if (set->console != NULL) {
+                discover(set);
+            } else {
+                https_get_begin(&set->get, set->context, set->url,
+                                LIMIT_JWS_SET);
+            }
         }
     }
 }

@@ -1,7 +1,8 @@
 /* The keys that verify OAUTHBEARER tokens, for each listener that enables the
- * mechanism. They are loaded at startup and refreshed while the broker runs. An
- * invalid new key set is rejected, and the previous one stays in use. Runs on
- * shard 0; only the slots are shared with other threads. */
+ * mechanism, and the ID tokens of console logins. They are loaded at startup
+ * and refreshed while the broker runs. An invalid new key set is rejected, and
+ * the previous one stays in use. Runs on shard 0; only the slots are shared
+ * with other threads. */
 #ifndef AUTH_OAUTH_JWKS_H
 #define AUTH_OAUTH_JWKS_H
 
@@ -31,11 +32,15 @@ void jwks_close(struct jwks *all, void (*closed)(void *arg), void *arg);
  * failed its first fetch, or after two seconds at the latest. Never calls back
  * after jwks_close. */
 void jwks_await(struct jwks *all, void (*tried)(void *arg), void *arg);
-/* Whether any listener has no keys yet. If so, `why` names the listener. */
+/* Whether any listener has no keys yet. If so, `why` names the listener. The
+ * console's keys count neither here nor in jwks_await. */
 bool jwks_is_missing(const struct jwks *all, char *why, size_t why_size);
 
 /* The slot with the listener's current keys. It is thread-safe, and lives as
  * long as `all`. NULL if the listener does not enable OAUTHBEARER. */
 struct jws_slot *jwks_of(const struct jwks *all, const char *listener);
+/* The console's identity provider, which lives as long as `all`. NULL if the
+ * console has none. */
+struct oidc_provider *jwks_console_provider(const struct jwks *all);
 
 #endif

@@ -179,9 +179,9 @@ static const char *user_check(const struct jwt_rules *rules,
     return NULL;
 }
 
-static const char *claims_check(const struct jwt_rules *rules,
-                                const json_t *claims, int64_t now_ms,
-                                struct jwt *out)
+const char *jwt_claims_check(const struct jwt_rules *rules,
+                             const json_t *claims, int64_t now_ms,
+                             struct jwt *out)
 {
     const char *issuer = json_string_value(json_object_get(claims, "iss"));
     const char *why = times_check(rules, claims, now_ms, out);
@@ -204,14 +204,12 @@ static const char *claims_check(const struct jwt_rules *rules,
 }
 
 /* The claims are not parsed until the signature is verified. */
-bool jwt_check(const struct jwt_rules *rules, const struct jws_keys *keys,
-               const char *token, size_t size, int64_t now_ms, struct jwt *out,
-               const char **why, bool *missed)
+json_t *jwt_open(const struct jws_keys *keys, const char *token, size_t size,
+                 const char **why, bool *missed)
 {
     struct parts p;
     json_t *header = NULL, *claims = NULL;
     *missed = false;
-    buffer_init(&out->groups);
     *why = "the token is not a signed JWT";
     if (parts_find(token, size, &p)) {
         header = part_read(p.header, p.n_header);
@@ -222,9 +220,21 @@ bool jwt_check(const struct jwt_rules *rules, const struct jws_keys *keys,
     if (*why == NULL) {
         claims = part_read(p.claims, p.n_claims);
         *why = claims == NULL ? "the token's claims are not a valid JSON object"
-                              : claims_check(rules, claims, now_ms, out);
+                              : NULL;
     }
     json_decref(header);
+    return claims;
+}
+
+bool jwt_check(const struct jwt_rules *rules, const struct jws_keys *keys,
+               const char *token, size_t size, int64_t now_ms, struct jwt *out,
+               const char **why, bool *missed)
+{
+    json_t *claims = jwt_open(keys, token, size, why, missed);
+    buffer_init(&out->groups);
+    if (claims != NULL) {
+        *why = jwt_claims_check(rules, claims, now_ms, out);
+    }
     json_decref(claims);
     if (*why != NULL) {
         buffer_free(&out->groups);

@@ -32,4 +32,14 @@ bool jwt_check(const struct jwt_rules *rules, const struct jws_keys *keys,
                const char *token, size_t size, int64_t now_ms, struct jwt *out,
                const char **why, bool *missed);
 
+/* The two steps of jwt_check, for a caller that checks further claims. jwt_open
+ * verifies the signature, and returns a reference to the claims or NULL.
+ * jwt_claims_check returns a reason or NULL. It appends to out->groups, which
+ * the caller frees in either case. */
+struct json_t *jwt_open(const struct jws_keys *keys, const char *token,
+                        size_t size, const char **why, bool *missed);
+const char *jwt_claims_check(const struct jwt_rules *rules,
+                             const struct json_t *claims, int64_t now_ms,
+                             struct jwt *out);
+
 #endif

@@ -6,19 +6,31 @@
 
 #include "base/digest.h"
 
-static const char *standard_error(const json_t *response)
+const char *oauth_standard_error(const char *error, const char *otherwise)
 {
     static const char *const codes[] = {
-        "invalid_request",       "invalid_client",      "invalid_grant",
-        "invalid_scope",         "unauthorized_client", "access_denied",
-        "unsupported_grant_type"};
-    const char *error = json_string_value(json_object_get(response, "error"));
+        "invalid_request",        "invalid_client",
+        "invalid_grant",          "invalid_scope",
+        "unauthorized_client",    "access_denied",
+        "unsupported_grant_type", "unsupported_response_type",
+        "server_error",           "temporarily_unavailable",
+        "interaction_required",   "login_required",
+        "consent_required"};
     for (size_t i = 0; error != NULL && i < sizeof codes / sizeof *codes; i++) {
         if (strcmp(error, codes[i]) == 0) {
             return codes[i];
         }
     }
-    return "the response has no access_token";
+    return otherwise;
+}
+
+const char *oauth_basic_header(const char *client_id, const char *secret,
+                               struct arena *arena)
+{
+    const char *pair = arena_printf(arena, "%s:%s", client_id, secret);
+    char *basic = arena_alloc(arena, BASE64_SIZE(strlen(pair)));
+    base64_write(pair, strlen(pair), basic);
+    return arena_printf(arena, "Basic %s", basic);
 }
 
 static void on_response(struct https_get *http, const void *data, size_t size,
@@ -37,7 +49,10 @@ static void on_response(struct https_get *http, const void *data, size_t size,
         snprintf(why, sizeof why,
                  "the token endpoint returned no token: %s (HTTP %d); check "
                  "sasl.oauthbearer.client.id and the client secret",
-                 standard_error(json), http->status);
+                 oauth_standard_error(
+                     json_string_value(json_object_get(json, "error")),
+                     "the response has no access_token"),
+                 http->status);
         token = NULL;
     }
     arena_free(&request->arena);
@@ -51,15 +66,12 @@ void token_request_begin(struct token_request *request,
                          struct tls_context *context)
 {
     struct arena *a = &request->arena;
-    const char *pair =
-        arena_printf(a, "%s:%s", endpoint->client_id, endpoint->secret);
-    char *basic = arena_alloc(a, BASE64_SIZE(strlen(pair)));
-    base64_write(pair, strlen(pair), basic);
     request->http = (struct https_get){
         .cb = on_response,
         .arg = request,
         .env = env,
-        .authorization = arena_printf(a, "Basic %s", basic),
+        .authorization =
+            oauth_basic_header(endpoint->client_id, endpoint->secret, a),
         .form =
             arena_printf(a, "grant_type=client_credentials%s%s",
                          endpoint->scope[0] != '\0' ? "&scope=" : "",

@@ -27,4 +27,11 @@ void token_request_begin(struct token_request *request,
                          const struct token_endpoint *endpoint, struct env *env,
                          struct tls_context *context);
 
+/* Returns a constant copy of a standard error code. Any other text, which may
+ * quote a secret, and NULL give `otherwise`. */
+const char *oauth_standard_error(const char *error, const char *otherwise);
+/* The value of the Authorization header. */
+const char *oauth_basic_header(const char *client_id, const char *secret,
+                               struct arena *arena);
+
 #endif

@@ -47,6 +47,32 @@ void config_tls_read(const struct broker_config *c,
 #undef OF
 }
 
+bool config_listener_authenticates(const struct broker_config *c,
+                                   const struct config_listener *l)
+{
+    struct config_tls tls;
+    config_tls_read(c, l, &tls);
+    return l->sasl || (l->tls && strcmp(tls.client_auth, "required") == 0);
+}
+
+const struct config_listener *config_http_listener(
+    const struct broker_config *c, const struct config_listeners *all)
+{
+    const char *name = broker_config_get(c, "http.security.listener");
+    const struct config_listener *best = NULL;
+    int best_rank = -1;
+    for (const struct config_listener *l = all->listen;
+         l < all->listen + all->n; l++) {
+        int rank = 2 * config_listener_authenticates(c, l) + l->tls;
+        if (rank > best_rank && (name == NULL || name[0] == '\0' ||
+                                 strcasecmp(name, l->name) == 0)) {
+            best = l;
+            best_rank = rank;
+        }
+    }
+    return best;
+}
+
 enum config_peer_tls config_peer_tls(const struct broker_config *c)
 {
     struct peer_listener listener;

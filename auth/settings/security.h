@@ -31,6 +31,16 @@ void config_tls_read(const struct broker_config *c,
                      const struct config_listener *listener,
                      struct config_tls *out);
 
+/* Whether the listener requires SASL or a client certificate. */
+bool config_listener_authenticates(const struct broker_config *c,
+                                   const struct config_listener *l);
+/* The listener whose security settings apply to HTTP: the one that
+ * http.security.listener names, or else the first with the strictest security.
+ * NULL if there is none. */
+struct config_listeners;
+const struct config_listener *config_http_listener(
+    const struct broker_config *c, const struct config_listeners *all);
+
 /* TLS between brokers. */
 enum config_peer_tls { PEER_TLS_OFF, PEER_TLS_ACCEPT, PEER_TLS_REQUIRED };
 enum config_peer_tls config_peer_tls(const struct broker_config *c);

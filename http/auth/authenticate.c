@@ -3,6 +3,8 @@
 #include "auth/sasl.h"
 #include "base/env/env_clock.h"
 #include "base/log/log.h"
+#include "http/auth/cookies.h"
+#include "http/auth/oidc_session.h"
 #include "http/auth/password.h"
 #include "net/api/security/credentials.h"
 #include "net/front.h"
@@ -10,6 +12,8 @@
 #include "net/wire/connection.h"
 
 #define TOKENS "OAUTHBEARER"
+static const char invalid_session[] =
+    "The session is no longer valid. Log in again.";
 static const char wrong_password[] = "Invalid username or password.";
 
 /* Credentials are turned into a SASL message, so that the same code checks them
@@ -17,6 +21,7 @@ static const char wrong_password[] = "Invalid username or password.";
 struct login_attempt {
     struct sasl sasl;
     struct wire_str password;
+    const struct oidc_session *session;
     rest_step next;
     const char *why; /* why the login failed */
 };
@@ -80,6 +85,9 @@ static bool is_still_valid(struct rest_call *call)
     const struct call *c = call_of(call);
     const struct rest_identity *id = &c->identity;
     uint8_t key[REST_KEY_SIZE];
+    if (id->method == REST_BY_OIDC) {
+        return rest_oidc_session_problem(call, c->login->session) == NULL;
+    }
     if (id->expires_ms != 0 &&
         id->expires_ms <= env_machine_ms(call->shard->env)) {
         return false;
@@ -99,16 +107,21 @@ static void admit(struct rest_call *call, const char *user,
     c->login->next(call);
 }
 
+void rest_log_failed_login(struct rest_call *call, const char *why)
+{
+    connections_count_failed_login(call->shard->clients->connections);
+    if (connections_may_complain(call->shard->clients->connections)) {
+        log_warn("http", "authentication failed client=%s reason=%s",
+                 call_of(call)->identity.host, LOG_VALUE(why));
+    }
+}
+
 static void deny(struct rest_call *call, const char *why)
 {
     struct call *c = call_of(call);
     const char *detail = c->login->sasl.refusal;
     c->login->why = why;
-    connections_count_failed_login(call->shard->clients->connections);
-    if (connections_may_complain(call->shard->clients->connections)) {
-        log_warn("http", "authentication failed client=%s reason=%s",
-                 c->identity.host, LOG_VALUE(detail != NULL ? detail : why));
-    }
+    rest_log_failed_login(call, detail != NULL ? detail : why);
     rest_after(call, LIMIT_REFUSAL_MS, c->login->next);
 }
 
@@ -228,26 +241,42 @@ void rest_authenticate_token(struct rest_call *call, struct wire_str token,
     }
 }
 
-/* ---- requests ------------------------------------------------------------ */
-static struct http_text session_cookie(const struct http_request *request)
+/* ---- OpenID Connect ------------------------------------------------------ */
+static void by_oidc_cookie(struct rest_call *call, struct http_text cookie,
+                           rest_step next)
 {
-    struct http_text all = http_request_field(request, "cookie");
-    while (all.n > 0) {
-        struct http_text item = http_text_trim(http_text_take(&all, ';'));
-        if (http_text_is(http_text_take(&item, '='), REST_COOKIE)) {
-            return item;
-        }
+    const struct oidc_session *session = rest_oidc_session_read(call, cookie);
+    const char *problem = session == NULL
+                              ? invalid_session
+                              : rest_oidc_session_problem(call, session);
+    attempt_new(call, next)->session = session;
+    if (problem != NULL) {
+        deny(call, problem);
+        return;
     }
-    return (struct http_text){0};
+    call_of(call)->identity.expires_ms = session->expires_ms;
+    call->groups = session->person.groups;
+    admit(call, session->person.user, REST_BY_OIDC);
 }
 
+const struct oidc_session *rest_oidc_session(struct rest_call *call)
+{
+    const struct login_attempt *a = call_of(call)->login;
+    return a != NULL ? a->session : NULL;
+}
+
+/* ---- requests ------------------------------------------------------------ */
 static void by_cookie(struct rest_call *call, rest_step next)
 {
-    struct http_text proof = session_cookie(&call->request);
+    struct http_text proof = rest_cookie(call, REST_COOKIE);
     struct http_text kind = http_text_take(&proof, '.');
     if (http_text_is(kind, REST_COOKIE_TOKEN)) {
         rest_authenticate_token(
             call, (struct wire_str){proof.p, (int32_t)proof.n}, next);
+        return;
+    }
+    if (http_text_is(kind, REST_COOKIE_OIDC)) {
+        by_oidc_cookie(call, proof, next);
         return;
     }
     if (!http_text_is(kind, REST_COOKIE_PASSWORD)) {
@@ -259,7 +288,7 @@ static void by_cookie(struct rest_call *call, rest_step next)
     if (user != NULL) {
         admit(call, user, REST_BY_PASSWORD);
     } else {
-        deny(call, "The session is no longer valid. Log in again.");
+        deny(call, invalid_session);
     }
 }
 
@@ -293,7 +322,7 @@ static bool is_from_script(const struct rest_call *call)
         http_request_field(&call->request, "sec-fetch-mode");
     return (mode.p != NULL && !http_text_is(mode, "navigate")) ||
            http_request_field(&call->request, "x-requested-with").p != NULL ||
-           session_cookie(&call->request).p != NULL;
+           rest_cookie(call, REST_COOKIE).p != NULL;
 }
 
 void rest_fail_unauthenticated(struct rest_call *call)

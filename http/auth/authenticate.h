@@ -8,12 +8,6 @@
 
 #include "http/call/call.h"
 
-/* The cookie's value is one of the prefixes below, a dot, and the signed
- * session or the token. */
-#define REST_COOKIE "flotilla_session"
-#define REST_COOKIE_PASSWORD "p"
-#define REST_COOKIE_TOKEN "t"
-
 /* Identifies the user by the certificate, the Authorization header or the
  * session cookie. */
 void rest_authenticate(struct rest_call *call, rest_step next);
@@ -23,6 +17,11 @@ void rest_authenticate_token(struct rest_call *call, struct wire_str token,
                              rest_step next);
 /* Ends the call with status 401 and the reason. */
 void rest_fail_unauthenticated(struct rest_call *call);
+/* Counts a failed login, and logs its reason unless the log is flooded. */
+void rest_log_failed_login(struct rest_call *call, const char *why);
+/* After rest_authenticate: the session in the call's cookie, if it is from
+ * OpenID Connect, or else NULL. It has ended if the call has no user. */
+const struct oidc_session *rest_oidc_session(struct rest_call *call);
 
 bool rest_takes_passwords(struct rest_call *call);
 bool rest_takes_tokens(struct rest_call *call);

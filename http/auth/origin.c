@@ -2,6 +2,7 @@
 
 #include <strings.h>
 
+#include "http/auth/oidc_session.h"
 #include "http/call/call_impl.h"
 
 static const char *copy(struct rest_call *call, struct http_text text)
@@ -50,7 +51,9 @@ static bool check_host(struct rest_call *call, const struct rest_settings *s)
     /* The name of the registry in most Compose files. It is not in the DNS. */
     bool usual = call_of(call)->on_registry_listener &&
                  strcasecmp(host, "schema-registry") == 0;
-    if (!usual && !is_own_host(s, host)) {
+    const struct oidc_settings *oidc = rest_oidc_settings(call);
+    if (!usual && !is_own_host(s, host) &&
+        (oidc == NULL || !oidc_is_console_host(oidc, host))) {
         rest_fail(call, HTTP_MISDIRECTED,
                   "This broker does not serve the host name `%.255s`. Add it "
                   "to http.allowed.hosts.",
@@ -60,10 +63,14 @@ static bool check_host(struct rest_call *call, const struct rest_settings *s)
     return true;
 }
 
-/* Whether `origin` matches the Host header. https:// also matches a plaintext
- * listener, because a proxy may have terminated TLS. */
+/* Whether `origin` matches console.url or the Host header. https:// also
+ * matches a plaintext listener, because a proxy may have terminated TLS. */
 static bool is_same_origin(const struct rest_call *call, const char *origin)
 {
+    const struct oidc_settings *oidc = rest_oidc_settings(call);
+    if (oidc != NULL && oidc_is_console_origin(oidc, origin)) {
+        return true;
+    }
     size_t scheme = strncmp(origin, "https://", 8) == 0                ? 8
                     : strncmp(origin, "http://", 7) == 0 && !call->tls ? 7
                                                                        : 0;

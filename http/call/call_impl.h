@@ -45,7 +45,8 @@ enum rest_method {
     REST_BY_NONE,
     REST_BY_PASSWORD,
     REST_BY_TOKEN,
-    REST_BY_CERTIFICATE
+    REST_BY_CERTIFICATE,
+    REST_BY_OIDC
 };
 struct rest_identity {
     const char *host; /* the client's IP address */

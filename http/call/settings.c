@@ -2,7 +2,6 @@
 
 #include <stdio.h>
 #include <string.h>
-#include <strings.h>
 
 #include "auth/settings/security.h"
 #include "broker/memory.h"
@@ -15,34 +14,6 @@ _Static_assert(LIMIT_REST_MEMORY + LIMIT_BATCH_PLAIN +
                        LIMIT_INSTANCE_BYTES <=
                    MEMORY_HTTP + MEMORY_HTTP_SHARD + MEMORY_HTTP_INSTANCES,
                "the broker's memory bound must cover the HTTP limits");
-
-static bool authenticates(const struct broker_config *c,
-                          const struct config_listener *l)
-{
-    struct config_tls tls;
-    config_tls_read(c, l, &tls);
-    return l->sasl || (l->tls && strcmp(tls.client_auth, "required") == 0);
-}
-
-/* Chooses the Kafka listener whose security settings apply: the listener called
- * `name`, or else the first listener with the strictest security. */
-static const struct config_listener *choose(const struct broker_config *c,
-                                            const struct config_listeners *all,
-                                            const char *name)
-{
-    const struct config_listener *best = NULL;
-    int best_rank = -1;
-    for (const struct config_listener *l = all->listen;
-         l < all->listen + all->n; l++) {
-        int rank = 2 * authenticates(c, l) + l->tls;
-        if (rank > best_rank &&
-            (name[0] == '\0' || strcasecmp(name, l->name) == 0)) {
-            best = l;
-            best_rank = rank;
-        }
-    }
-    return best;
-}
 
 static const char *text_of(const struct broker_config *c, const char *key)
 {
@@ -94,7 +65,7 @@ bool rest_settings_read(const struct broker_config *c,
          * API. */
         return false;
     }
-    const struct config_listener *l = choose(c, &out->listeners, name);
+    const struct config_listener *l = config_http_listener(c, &out->listeners);
     if (l == NULL) {
         snprintf(
             why, why_size,
@@ -104,7 +75,7 @@ bool rest_settings_read(const struct broker_config *c,
         return false;
     }
     out->security = *l;
-    out->authenticates = authenticates(c, l);
+    out->authenticates = config_listener_authenticates(c, l);
     return true;
 }
 

@@ -15,6 +15,7 @@
     X(CREATED, 201, "Created")                                \
     X(NO_CONTENT, 204, "No Content")                          \
     X(MULTI_STATUS, 207, "Multi-Status")                      \
+    X(SEE_OTHER, 303, "See Other")                            \
     X(NOT_MODIFIED, 304, "Not Modified")                      \
     X(BAD_REQUEST, 400, "Bad Request")                        \
     X(UNAUTHORIZED, 401, "Unauthorized")                      \

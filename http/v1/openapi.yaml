@@ -482,6 +482,49 @@ paths:
         "204": {description: Done.}
         default: {$ref: "#/components/responses/Error"}
 
+  /v1/session/oidc:
+    post:
+      operationId: beginSingleSignOn
+      summary: Begin a login with OpenID Connect
+      description: Sets a login cookie. Status 404 means that single sign-on is not configured.
+      security: []
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                return_to:
+                  description: The console's page to open after the login.
+                  type: [string, "null"]
+                  pattern: "^#/[!-~]*$"
+                  maxLength: 1024
+      responses:
+        "200":
+          description: The identity provider's URL, for the browser to open.
+          content:
+            application/json:
+              schema: {type: object, required: [url], properties: {url: {type: string}}}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/session/oidc/callback:
+    get:
+      operationId: finishSingleSignOn
+      summary: Receive the identity provider's redirect, and set the session cookie
+      security: []
+      parameters:
+        - {name: state, in: query, schema: {type: string}}
+        - {name: code, in: query, schema: {type: string}}
+        - {name: iss, in: query, schema: {type: string}}
+        - {name: error, in: query, schema: {type: string}}
+      responses:
+        "303":
+          description: |
+            A redirect to console.url. After a failure, its parameter login_error is state,
+            denied, unavailable, rejected or groups, and the broker's log has the reason.
+        default: {$ref: "#/components/responses/Error"}
+
   /v1/openapi.yaml:
     get:
       operationId: getOpenApi
@@ -524,9 +567,15 @@ components:
             required: [user, method, login_methods, expires_ms]
             properties:
               user: {type: [string, "null"], description: Null if the client must log in.}
-              method: {enum: [none, password, token, certificate]}
+              method: {enum: [none, password, token, certificate, oidc]}
               login_methods: {type: array, items: {enum: [password, token]}}
               expires_ms: {type: [integer, "null"]}
+              display_name: {type: [string, "null"], description: The person's name at the identity provider.}
+              roles: {type: array, items: {type: string}}
+              oidc_enabled: {type: boolean, description: Single sign-on is configured.}
+              oidc_session_ended:
+                type: boolean
+                description: The cookie is from single sign-on, and the login must be repeated.
 
   schemas:
     Integer: {type: [integer, string], format: int64, pattern: "^-?[0-9]+$"}

@@ -3,16 +3,20 @@
 #include "base/env/env_clock.h"
 #include "broker/shard/shard.h"
 #include "http/auth/authenticate.h"
+#include "http/auth/cookies.h"
+#include "http/auth/oidc_session.h"
 #include "http/auth/password.h"
 #include "http/call/controller.h"
+#include "http/call/kafka.h"
 #include "http/limits.h"
 #include "http/v1/v1.h"
 
 static void describe(struct rest_call *call)
 {
     static const char *const methods[] = {"none", "password", "token",
-                                          "certificate"};
+                                          "certificate", "oidc"};
     const struct rest_identity *id = &call_of(call)->identity;
+    const struct oidc_session *session = rest_oidc_session(call);
     struct json_out *o = &call->out;
     json_out_object(o, NULL);
     json_out_text(o, "user", call->user);
@@ -22,6 +26,21 @@ static void describe(struct rest_call *call)
     } else {
         json_out_null(o, "expires_ms");
     }
+    bool named = call->user != NULL && session != NULL &&
+                 session->person.display_name[0] != '\0';
+    json_out_text(o, "display_name",
+                  named ? session->person.display_name : NULL);
+    json_out_bool(o, "oidc_enabled", rest_oidc_settings(call) != NULL);
+    json_out_bool(o, "oidc_session_ended",
+                  call->user == NULL && session != NULL);
+    json_out_array(o, "roles");
+    if (call->user != NULL) {
+        struct name_list roles = rest_roles(call);
+        for (const char *r = NULL; (r = name_list_next(roles, r)) != NULL;) {
+            json_out_text(o, NULL, r);
+        }
+    }
+    json_out_end(o);
     json_out_array(o, "login_methods");
     if (rest_takes_passwords(call)) {
         json_out_text(o, NULL, "password");
@@ -37,27 +56,15 @@ void v1_session_describe(struct rest_call *call)
     rest_authenticate(call, describe);
 }
 
-/* Sets the session cookie. It is marked Secure with TLS, or if the Origin
- * header shows that a proxy has terminated TLS. */
-static void set_cookie(struct rest_call *call, const char *value)
-{
-    struct http_text origin = http_request_field(&call->request, "origin");
-    bool secure =
-        call->tls || http_text_is(http_text_take(&origin, ':'), "https");
-    rest_header(
-        call, "Set-Cookie",
-        arena_printf(&call->arena,
-                     REST_COOKIE "=%s; Path=/; HttpOnly; SameSite=Strict%s%s",
-                     value, secure ? "; Secure" : "",
-                     value[0] == '\0' ? "; Max-Age=0" : ""));
-}
-
 static void begin_password_session(struct rest_call *call)
 {
     call_of(call)->identity.expires_ms =
         env_machine_ms(call->shard->env) + LIMIT_REST_SESSION_MS;
-    set_cookie(call, arena_printf(&call->arena, REST_COOKIE_PASSWORD ".%s",
-                                  password_cookie_write(call)));
+    rest_set_session_cookie(
+        call,
+        arena_printf(&call->arena, REST_COOKIE_PASSWORD ".%s",
+                     password_cookie_write(call)),
+        false);
     describe(call);
 }
 
@@ -70,8 +77,9 @@ static void logged_in(struct rest_call *call)
         return;
     }
     if (id->method == REST_BY_TOKEN) {
-        set_cookie(call, arena_printf(&call->arena, REST_COOKIE_TOKEN ".%s",
-                                      token->p));
+        rest_set_session_cookie(
+            call, arena_printf(&call->arena, REST_COOKIE_TOKEN ".%s", token->p),
+            false);
         describe(call);
     } else {
         rest_secret_ensure(call, begin_password_session);
@@ -102,6 +110,6 @@ void v1_session_create(struct rest_call *call)
 
 void v1_session_delete(struct rest_call *call)
 {
-    set_cookie(call, "");
+    rest_set_session_cookie(call, "", false);
     rest_respond(call, HTTP_NO_CONTENT);
 }

@@ -84,6 +84,8 @@ static const struct rest_route routes[] = {
     {"GET", "/v1/session", v1_session_describe, REST_PUBLIC},
     {"POST", "/v1/session", v1_session_create, REST_PUBLIC},
     {"DELETE", "/v1/session", v1_session_delete, REST_PUBLIC},
+    {"POST", "/v1/session/oidc", v1_oidc_begin, REST_PUBLIC},
+    {"GET", "/v1/session/oidc/callback", v1_oidc_callback, REST_PUBLIC},
     {"GET", "/v1/openapi.yaml", get_openapi, REST_PUBLIC},
     {0},
 };

@@ -43,6 +43,9 @@ void v1_share_offset_list(
 void v1_session_describe(struct rest_call *call);
 void v1_session_create(struct rest_call *call);
 void v1_session_delete(struct rest_call *call);
+/* session_oidc.c */
+void v1_oidc_begin(struct rest_call *call);
+void v1_oidc_callback(struct rest_call *call);
 
 /* ---- shared by the handlers ---------------------------------------------- */
 /* Writes the response with `write`, off the event loop if it has many rows. */

@@ -1,8 +1,8 @@
 /* Fuzzes what is parsed before a client is authenticated. The input begins with
  * a u8 target: 0 a TLS connection, 1 SASL messages, 2 a keystore, 3 a JAAS
- * line, 4 a token's claims, 5 or 6 a key set. Then comes a u8
- * kind of mechanism or store, and for targets 0 and 1, pieces of a u16 size and
- * bytes. */
+ * line, 4 a token's claims, 5 or 6 a key set, 7 OpenID Connect's messages and
+ * cookies. Then comes a u8 kind of mechanism or store, and for targets 0 and 1,
+ * pieces of a u16 size and bytes. */
 #include <openssl/ssl.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,6 +11,7 @@
 #include "base/tls/tls_session.h"
 #include "auth/settings/jaas.h"
 #include "auth/oauth/jwt.h"
+#include "auth/oauth/oidc_cookie.h"
 #include "auth/sasl.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/unit/support/jks_maker.h"
@@ -190,6 +191,44 @@ static void read_keys(const struct fuzz_in *in)
     free(exact);
 }
 
+/* ---- OpenID Connect ------------------------------------------------------ */
+static void read_oidc(const struct fuzz_in *in)
+{
+    const struct oidc_settings s = {.issuer = "https://id",
+                                    .client_id = "c",
+                                    .user_claim = "sub",
+                                    .user_prefix = "oidc:",
+                                    .groups_claim = "groups"};
+    const struct oidc_key key = oidc_key_derive(&s, "secret");
+    struct arena arena = {0};
+    struct buffer b = {0};
+    struct oidc_endpoints endpoints;
+    struct oidc_login login;
+    struct oidc_session session, back;
+    struct oidc_person person;
+    const char *text =
+        arena_printf(&arena, "%.*s", (int)in->left, (const char *)in->p);
+    const char *why;
+    if (oidc_discovery_read(&s, in->p, in->left, &endpoints, &arena) == NULL) {
+        FUZZ_CHECK(strncmp(endpoints.token, "https://", 8) == 0);
+    }
+    (void)oidc_token_response_read(200, in->p, in->left, &why, &arena);
+    FUZZ_CHECK(!oidc_login_read(&key, text, "", NOW_MS, &login, &arena));
+    FUZZ_CHECK(!oidc_session_read(&key, text, &session, &arena));
+    jwt_put_token(&b, &issuer, NULL, text);
+    const struct oidc_id_token token = {(const char *)b.data, "n", NOW_MS};
+    if (oidc_id_token_check(&s, keys, &token, &person, &why, &arena) ==
+        OIDC_ACCEPTED) {
+        oidc_session_init(&session, &person, person.groups);
+        text = oidc_session_write(&key, &session, &arena);
+        FUZZ_CHECK(oidc_session_read(&key, text, &back, &arena));
+        FUZZ_CHECK(strcmp(back.person.user, person.user) == 0 &&
+                   name_list_equal(back.person.groups, person.groups));
+    }
+    buffer_free(&b);
+    arena_free(&arena);
+}
+
 /* ---- files --------------------------------------------------------------- */
 static void read_store(const struct fuzz_in *in, uint64_t kind)
 {
@@ -233,7 +272,7 @@ static void read_jaas(const struct fuzz_in *in)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct fuzz_in in = {data, size};
-    uint64_t what = fuzz_uint(&in, 1) % 7, kind = fuzz_uint(&in, 1);
+    uint64_t what = fuzz_uint(&in, 1) % 8, kind = fuzz_uint(&in, 1);
     if (context == NULL) {
         make_context();
         make_rules();
@@ -253,6 +292,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             break;
         case 4:
             read_claims(&in, kind);
+            break;
+        case 7:
+            read_oidc(&in);
             break;
         default:
             read_keys(&in);
@@ -345,6 +387,15 @@ void fuzz_seeds(void)
     begin(&b, 4, 3);
     buffer_append(&b, claims, sizeof claims - 1);
     fuzz_seed("claims", b.data, b.size);
+    static const char oidc[] =
+        "{\"issuer\":\"https://id\",\"authorization_endpoint\":\"https://id/"
+        "a\","
+        "\"token_endpoint\":\"https://id/t\",\"jwks_uri\":\"https://id/k\","
+        "\"id_token\":\"x\",\"iss\":\"https://id\",\"aud\":\"c\",\"sub\":\"a\","
+        "\"nonce\":\"n\",\"iat\":1,\"exp\":1900000600,\"groups\":[\"g\"]}";
+    begin(&b, 7, 0);
+    buffer_append(&b, oidc, sizeof oidc - 1);
+    fuzz_seed("oidc", b.data, b.size);
     begin(&b, 5, 0);
     buffer_clear(&store);
     static const char *const algorithms[] = {"RS256", "ES512", "EdDSA"};

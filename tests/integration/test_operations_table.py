@@ -18,6 +18,7 @@ READING_ROUTES = {
     "POST /v1/risks/acl",
     "POST /v1/session",
     "DELETE /v1/session",
+    "POST /v1/session/oidc",
     "POST /v1/topics/{topic}/encode",
     "POST REGISTRY/subjects/{subject}",
     "POST REGISTRY/compatibility/subjects/{subject}/versions",

@@ -5,8 +5,13 @@ import { type Need, OPERATIONS, onCluster, RESOURCE_TYPES } from "./permissions"
 
 export interface Session {
   user: string | null;
-  method: "none" | "password" | "token" | "certificate";
+  method: "none" | "password" | "token" | "certificate" | "oidc";
   login_methods: ("password" | "token")[];
+  display_name?: string | null;
+  roles?: string[];
+  oidc_enabled?: boolean;
+  /** The cookie is from single sign-on, and the login must be repeated. */
+  oidc_session_ended?: boolean;
 }
 
 interface Settings {
@@ -18,6 +23,8 @@ interface Settings {
 export const loadSession = () => request<Session>("GET", ["session"]);
 export const logIn = (body: { username: string; password: string } | { token: string }) =>
   request("POST", ["session"], { body });
+export const beginSingleSignOn = (page?: string) =>
+  request<{ url: string }>("POST", ["session", "oidc"], { body: { return_to: page } });
 export const logOut = () => request("DELETE", ["session"]);
 export const loadSettings = () => request<Settings>("GET", ["console"]);
 

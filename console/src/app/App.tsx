@@ -12,6 +12,7 @@ import { Login } from "./Login";
 import { Palette } from "./Palette";
 import { Sidebar } from "./Sidebar";
 import { SECTIONS } from "./sections";
+import { takeFailure } from "./singleSignOn";
 
 function onShortcut(event: KeyboardEvent): void {
   if (document.querySelector("dialog")) return;
@@ -62,14 +63,15 @@ function Shell({ session }: { session: Session }) {
 }
 
 export function App() {
-  const query = useQuery(["session"], loadSession, 0);
+  const [failure] = useState(takeFailure);
   const [expired, setExpired] = useState(false);
+  const query = useQuery(["session", expired], loadSession, 0);
   useLayoutEffect(() => addEventListener(LOGGED_OUT, () => setExpired(true)), []);
   return (
     <Loaded query={query}>
       {(session) =>
         session.user === null || expired ? (
-          <Login methods={session.login_methods} expired={expired} />
+          <Login session={session} expired={expired} failure={expired ? undefined : failure} />
         ) : (
           <Shell session={session} />
         )

@@ -4,14 +4,27 @@ import { words } from "../lib/format";
 import { Button, Input, Segments } from "../ui/controls";
 import { useSubmit } from "../ui/Dialog";
 import { Notice } from "../ui/status";
+import { renewSession, singleSignOn } from "./singleSignOn";
 
 export function Login({
-  methods,
+  session,
   expired,
+  failure,
 }: {
-  methods: Session["login_methods"];
+  session: Session;
   expired: boolean;
+  /** Why the last single sign-on failed. */
+  failure?: string;
 }) {
+  const methods = session.login_methods;
+  const [redirectError, setRedirectError] = useState(failure);
+  const redirect = (run: () => Promise<void>) =>
+    run().catch((error: Error) => setRedirectError(error.message));
+  // The session is still "oidc" if only another broker has rejected it. A logout removes the cookie.
+  const renews = !failure && (session.oidc_session_ended || session.method === "oidc");
+  useLayoutEffect(() => {
+    if (renews) void redirect(renewSession);
+  }, []);
   const [method, setMethod] = useState(methods[0]);
   const [username, setUsername] = useState("");
   const [password, setPassword] = useState("");
@@ -27,9 +40,22 @@ export function Login({
         <img src="assets/logo.svg" width={40} height={40} alt="" />
         <div>
           <h1>Log in to Flotilla</h1>
-          <p class="muted">Use the same credentials as a Kafka client.</p>
+          {!session.oidc_enabled && (
+            <p class="muted">Use the same credentials as a Kafka client.</p>
+          )}
         </div>
-        {expired && <Notice tone="info">Your session has ended. Log in again to continue.</Notice>}
+        {(expired || renews) && (
+          <Notice tone="info">Your session has ended. Log in again to continue.</Notice>
+        )}
+        {session.oidc_enabled && (
+          <>
+            {redirectError && <Notice tone="bad">{redirectError}</Notice>}
+            <Button kind="primary" onClick={() => redirect(singleSignOn)}>
+              Log in with single sign-on
+            </Button>
+            {method && <p class="muted">Or use the same credentials as a Kafka client.</p>}
+          </>
+        )}
         {method && methods.length > 1 && (
           <Segments
             label="Method"
@@ -67,11 +93,12 @@ export function Login({
           />
         )}
         {error && <Notice tone="bad">{error.message}</Notice>}
-        {method ? (
-          <Button kind="primary" disabled={busy}>
+        {method && (
+          <Button kind={session.oidc_enabled ? undefined : "primary"} disabled={busy}>
             Log in
           </Button>
-        ) : (
+        )}
+        {!method && !session.oidc_enabled && (
           <Notice tone="warn">
             This listener accepts neither passwords nor tokens. Connect with a client certificate,
             or change http.security.listener.

@@ -12,7 +12,7 @@ import { Palette } from "./Palette";
 import { SECTIONS } from "./sections";
 import { toggleTheme } from "./theme";
 
-function Account({ session: { user, method } }: { session: Session }) {
+function Account({ session: { user, method, display_name, roles } }: { session: Session }) {
   const { error, submit } = useSubmit(() => logOut().then(() => location.reload()));
   return (
     <>
@@ -22,12 +22,14 @@ function Account({ session: { user, method } }: { session: Session }) {
         </Notice>
       )}
       <form class="account" onSubmit={submit}>
-        <div title={user ?? ""}>
-          {method === "none" ? "Anonymous" : user}
-          <small>{method === "none" ? "No authentication" : "Logged in"}</small>
+        <div title={roles?.length ? `${user}\nRoles: ${roles.join(", ")}` : (user ?? "")}>
+          {method === "none" ? "Anonymous" : (display_name ?? user)}
+          <small>
+            {method === "none" ? "No authentication" : display_name ? user : "Logged in"}
+          </small>
         </div>
         <Button kind="quiet" icon="theme" label="Switch theme" onClick={toggleTheme} />
-        {(method === "password" || method === "token") && (
+        {(method === "password" || method === "token" || method === "oidc") && (
           <Button kind="quiet" icon="logout" label="Log out" />
         )}
       </form>

@@ -172,6 +172,9 @@ affinity: {}
 priorityClassName: ""
 podLabels: {}
 podAnnotations: {}
+# For example, the client secret of the console's single sign-on:
+#   - name: FLOTILLA_CONSOLE_OIDC_CLIENT_SECRET
+#     valueFrom: {secretKeyRef: {name: flotilla-oidc, key: client-secret}}
 extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []

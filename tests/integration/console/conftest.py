@@ -28,7 +28,8 @@ def browser():
     path = next(filter(None, map(shutil.which, programs)), None)
     assert path, "Chromium is not installed; run `make deps-foreign`"
     expect.set_options(timeout=PATIENCE_MS)
-    loopback_only = "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"
+    rules = "MAP localhost 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"
+    loopback_only = f"--host-resolver-rules={rules}"
     with sync_playwright() as playwright:
         yield playwright.chromium.launch(
             executable_path=path, args=["--disable-gpu", loopback_only]

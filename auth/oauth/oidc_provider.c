@@ -1,0 +1,37 @@
+#include "auth/oauth/oidc_provider.h"
+
+#include "base/crc32c.h"
+#include "base/log/log.h"
+
+bool oidc_provider_discovered(struct oidc_provider *p, const void *data,
+                              size_t size, const char *failure)
+{
+    struct arena arena = {0};
+    const char *why = data == NULL
+                          ? failure
+                          : oidc_discovery_read(&p->settings, data, size,
+                                                &p->endpoints, &arena);
+    bool usable = why == NULL;
+    uint32_t crc = usable ? 0 : crc32c(0, why, strlen(why));
+    if (!usable && crc != p->logged) {
+        log_error("http",
+                  "cannot load the identity provider's discovery document, so "
+                  "single sign-on may fail url=%s reason=%s",
+                  oidc_discovery_url(&p->settings, &arena), LOG_VALUE(why));
+    }
+    p->logged = crc;
+    arena_free(&arena);
+    return usable;
+}
+
+bool oidc_provider_admit(struct oidc_provider *p, uint64_t now_ms)
+{
+    uint64_t refilled_ms = (p->refilled_ms > now_ms ? p->refilled_ms : now_ms) +
+                           LIMIT_OIDC_INTERVAL_MS;
+    if (refilled_ms - now_ms >
+        (uint64_t)LIMIT_OIDC_BURST * LIMIT_OIDC_INTERVAL_MS) {
+        return false;
+    }
+    p->refilled_ms = refilled_ms;
+    return true;
+}

@@ -1,0 +1,395 @@
+/* /v1/session/oidc: the console's login with OpenID Connect. The page posts to
+ * it, and opens the returned URL at the identity provider. That sends the
+ * browser to the callback, perhaps on another broker, which sets the session
+ * cookie and redirects to the console.
+ *
+ * Invariant: the callback contacts the provider only for a state that matches a
+ * login cookie, and redirects only to console.url. */
+#include "auth/oauth/https_get.h"
+#include "auth/oauth/oidc_provider.h"
+#include "base/env/env_clock.h"
+#include "base/log/log.h"
+#include "http/auth/authenticate.h"
+#include "http/auth/cookies.h"
+#include "http/auth/oidc_session.h"
+#include "http/call/call_impl.h"
+#include "http/call/controller.h"
+#include "http/v1/v1.h"
+#include "metadata/image/image.h"
+#include "net/front.h"
+
+/* The cookie's name ends with the start of the state, so that each tab has its
+ * own. */
+#define LOGIN_COOKIE "flotilla_login_"
+#define HOME_PAGE "#/"
+#define KEYS_POLL_MS 250
+/* A fetch of the keys may have to wait for its turn, and may then time out. */
+#define KEYS_WAIT_MS (LIMIT_HTTPS_AGAIN_MS + LIMIT_HTTPS_MS / 2)
+
+/* The values of ?login_error=, which console/src/app/Login.tsx explains. */
+#define FAILED_STATE "state"
+#define FAILED_DENIED "denied"
+#define FAILED_UNAVAILABLE "unavailable"
+#define FAILED_REJECTED "rejected"
+#define FAILED_GROUPS "groups"
+
+struct flow {
+    struct rest_call *call;
+    struct oidc_provider *provider;
+    const struct oidc_settings *settings;
+    struct oidc_key key;
+    struct oidc_login login;
+    struct oidc_callback callback;
+    /* The visit to shard 0, and its results. */
+    struct shard_task task;
+    rest_step after_task;
+    struct oidc_endpoints endpoints;
+    bool admitted;
+    /* The token request, and its results. */
+    struct https_get get;
+    struct wire_str response;
+    uint64_t keys_deadline_ms;
+    struct oidc_id_token token;
+    enum oidc_verdict verdict;
+    struct oidc_person person;
+    const char *why;
+};
+
+/* Returns NULL if the call has failed. */
+static struct flow *flow_new(struct rest_call *call)
+{
+    struct oidc_provider *provider = front_oidc(call->shard->broker);
+    if (provider == NULL) {
+        rest_fail(call, HTTP_NOT_FOUND,
+                  "Single sign-on is not configured on this broker. Set "
+                  "console.oidc.issuer.");
+        return NULL;
+    }
+    struct flow *f = call->state = REST_NEW(call, struct flow, 1);
+    f->call = call;
+    f->provider = provider;
+    f->settings = &provider->settings;
+    f->login.return_to = HOME_PAGE;
+    return f;
+}
+
+/* ---- the provider's endpoints, from shard 0 ------------------------------ */
+static void on_first_shard(struct shard_task *task)
+{
+    struct flow *f = task->arg;
+    f->endpoints = f->provider->endpoints;
+    f->admitted = f->callback.code != NULL &&
+                  oidc_provider_admit(f->provider, env_now_ms(task->to->env));
+    shard_task_end(task);
+}
+
+static void on_own_shard(struct shard_task *task)
+{
+    struct flow *f = task->arg;
+    if (rest_release(f->call)) {
+        f->after_task(f->call);
+    }
+}
+
+static void load_endpoints(struct flow *f, rest_step next)
+{
+    struct rest_call *call = f->call;
+    if (call_of(call)->home->closing) {
+        next(call);
+        return;
+    }
+    f->after_task = next;
+    f->task = (struct shard_task){
+        .start = on_first_shard, .finish = on_own_shard, .arg = f};
+    rest_hold(call);
+    shard_task_begin(&f->task, call->shard,
+                     broker_shard(call->shard->broker, 0));
+}
+
+static bool has_endpoints(const struct flow *f)
+{
+    return f->endpoints.token[0] != '\0';
+}
+
+/* ---- login cookies ------------------------------------------------------- */
+static const char *login_cookie_name(struct rest_call *call, const char *state)
+{
+    return arena_printf(&call->arena, LOGIN_COOKIE "%.8s", state);
+}
+
+/* An empty value removes the cookie. It is Lax, because the browser comes to
+ * the callback from another site. */
+static void set_login_cookie(struct flow *f, const char *name,
+                             const char *value)
+{
+    const char *url = f->settings->console_url;
+    const char *host = strstr(url, "://") + 3;
+    const char *path = host + strcspn(host, "/");
+    rest_header(f->call, "Set-Cookie",
+                arena_printf(&f->call->arena,
+                             "%s=%s; Path=%.*s" OIDC_PATH
+                             "; Max-Age=%d; HttpOnly; SameSite=Lax%s",
+                             name, value, oidc_url_base_size(path), path,
+                             value[0] != '\0' ? LIMIT_REST_LOGIN_MS / 1000 : 0,
+                             https_url_is_plain(url) ? "" : "; Secure"));
+}
+
+/* Keeps abandoned logins from filling the request head. Browsers send the
+ * oldest cookie first. */
+static void remove_oldest_login(struct flow *f)
+{
+    struct http_text all = http_request_field(&f->call->request, "cookie");
+    struct http_text oldest = {0};
+    int n = 0;
+    while (all.n > 0) {
+        struct http_text item = http_text_trim(http_text_take(&all, ';'));
+        struct http_text name = http_text_take(&item, '=');
+        if (name.n > strlen(LOGIN_COOKIE) && http_text_is_token(name) &&
+            memcmp(name.p, LOGIN_COOKIE, strlen(LOGIN_COOKIE)) == 0 &&
+            n++ == 0) {
+            oldest = name;
+        }
+    }
+    if (n >= LIMIT_REST_LOGINS) {
+        set_login_cookie(
+            f, arena_printf(&f->call->arena, "%.*s", (int)oldest.n, oldest.p),
+            "");
+    }
+}
+
+/* ---- the start ----------------------------------------------------------- */
+static void respond_with_url(struct rest_call *call)
+{
+    struct flow *f = call->state;
+    uint8_t random[OIDC_SECRET_SIZE];
+    if (!has_endpoints(f) || !rest_oidc_key(call, &f->key)) {
+        rest_fail(call, HTTP_UNAVAILABLE,
+                  "The identity provider is unavailable. The broker's log has "
+                  "the reason.");
+        return;
+    }
+    digest_random(random, sizeof random);
+    const char *cookie = oidc_login_write(
+        &f->key, random, env_machine_ms(call->shard->env) + LIMIT_REST_LOGIN_MS,
+        &f->login, &call->arena);
+    remove_oldest_login(f);
+    set_login_cookie(f, login_cookie_name(call, f->login.state), cookie);
+    json_out_object(&call->out, NULL);
+    json_out_text(&call->out, "url",
+                  oidc_authorization_url(f->settings, &f->endpoints, &f->login,
+                                         &call->arena));
+    rest_respond_ok(call);
+}
+
+static void secret_exists(struct rest_call *call)
+{
+    load_endpoints(call->state, respond_with_url);
+}
+
+/* A page elsewhere would get a cookie that the callback never receives. */
+static bool is_from_console_url(struct flow *f)
+{
+    struct http_text origin = http_request_field(&f->call->request, "origin");
+    return origin.p == NULL ||
+           oidc_is_console_origin(
+               f->settings,
+               arena_printf(&f->call->arena, "%.*s", (int)origin.n, origin.p));
+}
+
+void v1_oidc_begin(struct rest_call *call)
+{
+    struct flow *f = flow_new(call);
+    struct wire_str page = WIRE_STR(HOME_PAGE);
+    if (f == NULL ||
+        !rest_field_str(call, call->json, "return_to", REST_OPTIONAL, &page)) {
+        return;
+    }
+    f->login.return_to = arena_printf(&call->arena, "%.*s", page.n, page.p);
+    if (!oidc_is_console_page(f->login.return_to)) {
+        rest_fail(call, HTTP_BAD_REQUEST,
+                  "`return_to` must be a page of the console, such as "
+                  "#/topics, in at most %d printable ASCII characters.",
+                  LIMIT_OIDC_PAGE);
+    } else if (!is_from_console_url(f)) {
+        rest_fail(
+            call, HTTP_BAD_REQUEST,
+            "To use single sign-on, open the console at %s (console.url).",
+            f->settings->console_url);
+    } else if (image_level(call->shard->image) < LEVEL_ACL_ROLES) {
+        rest_fail(call, HTTP_CONFLICT,
+                  "Single sign-on needs feature level %d. Upgrade every "
+                  "broker, then run `flotilla cluster finalize`.",
+                  LEVEL_ACL_ROLES);
+    } else {
+        rest_secret_ensure(call, secret_exists);
+    }
+}
+
+/* ---- the callback -------------------------------------------------------- */
+static void redirect_to_console(struct flow *f, const char *query)
+{
+    const char *url = f->settings->console_url;
+    rest_header(
+        f->call, "Location",
+        arena_printf(&f->call->arena, "%.*s/%s%s", oidc_url_base_size(url), url,
+                     query, f->login.return_to));
+    rest_header(f->call, "Referrer-Policy", "no-referrer");
+    rest_respond(f->call, HTTP_SEE_OTHER);
+}
+
+static void fail(struct flow *f, const char *kind, const char *why)
+{
+    rest_log_failed_login(f->call, why);
+    redirect_to_console(f,
+                        arena_printf(&f->call->arena, "?login_error=%s", kind));
+}
+
+/* May run on a worker thread. */
+static void check_token(struct rest_call *call)
+{
+    struct flow *f = call->state;
+    if (f->token.text == NULL) {
+        f->why = oidc_token_response_read(f->get.status, f->response.p,
+                                          (size_t)f->response.n, &f->token.text,
+                                          &call->arena);
+    }
+    if (f->token.text != NULL) {
+        struct jws_keys *keys = jws_slot_take(f->provider->keys);
+        f->verdict = oidc_id_token_check(f->settings, keys, &f->token,
+                                         &f->person, &f->why, &call->arena);
+        jws_keys_free(keys);
+    }
+}
+
+static void begin_check(struct rest_call *call);
+
+static void token_checked(struct rest_call *call)
+{
+    struct flow *f = call->state;
+    /* A provider that rotates its key need not change the key's id. */
+    if (f->verdict == OIDC_UNKNOWN_KEY || f->verdict == OIDC_BAD_SIGNATURE) {
+        jws_slot_miss(f->provider->keys);
+    }
+    if (f->verdict == OIDC_UNKNOWN_KEY &&
+        env_now_ms(call->shard->env) < f->keys_deadline_ms) {
+        rest_after(call, KEYS_POLL_MS, begin_check);
+    } else if (f->why != NULL) {
+        fail(f, f->get.status >= 500 ? FAILED_UNAVAILABLE : FAILED_REJECTED,
+             f->why);
+    } else if (!rest_oidc_session_begin(call, &f->key, &f->person)) {
+        fail(f, FAILED_GROUPS,
+             arena_printf(&call->arena,
+                          "roles name more groups of %.200s than fit into the "
+                          "session cookie",
+                          f->person.user));
+    } else {
+        log_info("http", "logged in with single sign-on user=%s client=%s",
+                 LOG_VALUE(f->person.user), call_of(call)->identity.host);
+        redirect_to_console(f, "");
+    }
+}
+
+static void begin_check(struct rest_call *call)
+{
+    struct flow *f = call->state;
+    f->token.nonce = f->login.nonce;
+    f->token.now_ms = env_machine_ms(call->shard->env);
+    rest_work(call, (size_t)f->response.n, check_token, token_checked);
+}
+
+static void on_token_response(struct https_get *get, const void *data,
+                              size_t size, const char *why)
+{
+    struct flow *f = get->arg;
+    struct rest_call *call = f->call;
+    call_of(call)->cancel = NULL;
+    if (!rest_release(call)) {
+        return;
+    }
+    if (data == NULL) {
+        fail(f, FAILED_UNAVAILABLE,
+             arena_printf(&call->arena,
+                          "the request to the token endpoint failed: %s", why));
+        return;
+    }
+    f->response = (struct wire_str){
+        size > 0 ? arena_copy(&call->arena, data, size) : "", (int32_t)size};
+    f->keys_deadline_ms = env_now_ms(call->shard->env) + KEYS_WAIT_MS;
+    begin_check(call);
+}
+
+static void cancel_token_request(struct rest_call *call)
+{
+    https_get_stop(&((struct flow *)call->state)->get);
+}
+
+static void request_token(struct flow *f)
+{
+    struct rest_call *call = f->call;
+    struct oidc_token_request r = oidc_token_request(
+        f->settings, &f->login, f->callback.code, &call->arena);
+    f->get = (struct https_get){.cb = on_token_response,
+                                .arg = f,
+                                .authorization = r.authorization,
+                                .form = r.form,
+                                .env = call->shard->env};
+    rest_hold(call);
+    call_of(call)->cancel = cancel_token_request;
+    https_get_begin(&f->get, f->provider->context, f->endpoints.token,
+                    LIMIT_OIDC_RESPONSE);
+}
+
+static void check_callback(struct rest_call *call)
+{
+    struct flow *f = call->state;
+    const char *why = oidc_callback_check(f->settings, &f->endpoints,
+                                          &f->callback, &call->arena);
+    if (!has_endpoints(f)) {
+        fail(f, FAILED_UNAVAILABLE,
+             "the broker is stopping, or has not loaded the identity "
+             "provider's discovery document");
+    } else if (why != NULL) {
+        fail(f, f->callback.error != NULL ? FAILED_DENIED : FAILED_REJECTED,
+             why);
+    } else if (!f->admitted) {
+        fail(f, FAILED_UNAVAILABLE,
+             "the broker has reached its rate limit for token requests");
+    } else {
+        request_token(f);
+    }
+}
+
+static bool read_login(struct flow *f)
+{
+    struct rest_call *call = f->call;
+    const char *state = rest_query(call, "state").p;
+    if (state == NULL || !rest_oidc_key(call, &f->key)) {
+        return false;
+    }
+    struct http_text cookie = rest_cookie(call, login_cookie_name(call, state));
+    return cookie.n > 0 &&
+           oidc_login_read(
+               &f->key,
+               arena_printf(&call->arena, "%.*s", (int)cookie.n, cookie.p),
+               state, env_machine_ms(call->shard->env), &f->login,
+               &call->arena);
+}
+
+void v1_oidc_callback(struct rest_call *call)
+{
+    struct flow *f = flow_new(call);
+    if (f == NULL) {
+        return;
+    }
+    if (!read_login(f)) {
+        fail(f, FAILED_STATE,
+             "the callback's state matches no valid login cookie; the login "
+             "has expired, was already used, or began in another browser");
+        return;
+    }
+    set_login_cookie(f, login_cookie_name(call, f->login.state), "");
+    f->callback = (struct oidc_callback){.code = rest_query(call, "code").p,
+                                         .issuer = rest_query(call, "iss").p,
+                                         .error = rest_query(call, "error").p};
+    load_endpoints(f, check_callback);
+}
