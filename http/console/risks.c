@@ -179,7 +179,13 @@ static void assess_removal(const struct rest_call *call, const struct acl *acl,
             remaining.list[remaining.n++] = all->list[i];
         }
     }
-    risk_of_acl_removal(risks, acl, open ? &remaining : NULL);
+    const char *named = image_level(call->shard->image) >= LEVEL_ACL_ROLES
+                            ? risk_role_named_by(acl)
+                            : NULL;
+    const struct risk_role role =
+        named != NULL ? risk_role_of(all, named) : (struct risk_role){0};
+    risk_of_acl_removal(risks, acl, named != NULL ? &role : NULL,
+                        open ? &remaining : NULL);
     mem_free(remaining.list);
 }
 

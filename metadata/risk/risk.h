@@ -106,10 +106,36 @@ void risk_of_redrive(struct risks *out, const char *group);
 /* `partitions` names those that need the old disk. */
 void risk_of_disk_replacement(struct risks *out, const char *partitions);
 void risk_of_schema_deletion(struct risks *out, bool permanent);
-/* `remaining` are the ACLs after the whole change. It is NULL if the brokers
- * are known to deny access to resources without ACLs. */
+
+/* ---- access -------------------------------------------------------------- */
+#define RISK_ACLS_SHOWN 3
+struct risk_acls {
+    int n;
+    const struct acl *first[RISK_ACLS_SHOWN];
+};
+/* A role before a change. It points into the set of ACLs. */
+struct risk_role {
+    const char *principal; /* "Role:billing" */
+    int n_members;
+    struct risk_acls acls, denies; /* `acls` includes the Deny ACLs */
+};
+/* The role of a membership or of a role's ACL, as "Role:billing"; or NULL. */
+const char *risk_role_named_by(const struct acl *acl);
+/* Reads all ACLs. Does not copy `principal`. */
+struct risk_role risk_role_of(const struct acls *acls, const char *principal);
+
+/* For an ACL or a membership. `role` is the one that it names, and is NULL if
+ * it names none, or if the cluster has no roles. `remaining` are the ACLs after
+ * the whole change. It is NULL if the brokers are known to deny access to
+ * resources without ACLs. */
 void risk_of_acl_removal(struct risks *out, const struct acl *acl,
+                         const struct risk_role *role,
                          const struct acls *remaining);
+/* For a new member of a role that super.users lists. */
+void risk_of_super_member(struct risks *out, const struct acl *membership);
+/* For a new member, which may be the role's first. */
+void risk_of_first_member(struct risks *out, const struct acl *membership,
+                          const struct risk_role *role);
 /* The worst case, if the ACLs cannot be read. `open`: every user has access to
  * a resource without ACLs, or that is unknown too. */
 void risk_of_unread_acl_removal(struct risks *out, bool may_be_deny, bool open);

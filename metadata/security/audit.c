@@ -243,6 +243,23 @@ void audit_trim_partial_character(char *text)
     text[n] = '\0';
 }
 
+struct audit_texts audit_name_roles(struct audit_texts t, struct arena *arena)
+{
+    static const char role[] = "user:Role:", before[] = "allow ",
+                      after[] = " all from *";
+    bool added = strcmp(t.action, AUDIT_ACL_ADDED) == 0;
+    int n = (int)strlen(t.detail) - (int)(strlen(before) + strlen(after));
+    if ((added || strcmp(t.action, AUDIT_ACL_REMOVED) == 0) && n > 0 &&
+        starts_with(t.resource, role) && starts_with(t.detail, before) &&
+        strcmp(t.detail + strlen(before) + n, after) == 0) {
+        t.action = added ? "add-member" : "remove-member";
+        t.resource = arena_printf(arena, AUDIT_ROLE_PREFIX "%s",
+                                  t.resource + strlen(role));
+        t.detail = arena_printf(arena, "%.*s", n, t.detail + strlen(before));
+    }
+    return t;
+}
+
 /* ---- the log ------------------------------------------------------------- */
 void audit_quote(const char *text, size_t size, char out[AUDIT_QUOTED])
 {
@@ -276,6 +293,9 @@ void audit_log(const struct audit *audit, uint64_t index)
         e = e->next;
     }
     for (; e != NULL; e = e->next) {
-        audit_log_one("", &e->texts);
+        struct arena arena = {0};
+        const struct audit_texts texts = audit_name_roles(e->texts, &arena);
+        audit_log_one("", &texts);
+        arena_free(&arena);
     }
 }

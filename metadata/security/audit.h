@@ -11,6 +11,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/arena.h"
+
 /* The actions of reported events. */
 enum audit_action {
     AUDIT_TRIM,
@@ -90,6 +92,14 @@ void audit_clear(struct audit *audit);
 /* Drops the last UTF-8 character if truncation at LIMIT_AUDIT_TEXT may have cut
  * it. */
 void audit_trim_partial_character(char *text);
+
+/* A membership is stored as an ACL, and so is its event, because a failback
+ * looks for those texts. This rewrites such an event for people, with the
+ * action "add-member" or "remove-member", the resource "role:NAME", and the
+ * member as its detail. It returns other events unchanged. */
+#define AUDIT_ROLE_PREFIX "role:"
+struct audit_texts audit_name_roles(struct audit_texts texts,
+                                    struct arena *arena);
 
 /* Writes one event to the broker's log, with `what` before the action. */
 void audit_log_one(const char *what, const struct audit_texts *texts);

@@ -45,26 +45,36 @@ static struct request_audit_event *find_or_add(struct request *rq,
     return d;
 }
 
+void audit_event_add_to(struct request *rq, struct request_audit *audit,
+                        enum audit_action action, const char *resource,
+                        const char *detail)
+{
+    char name[LIMIT_AUDIT_TEXT + 1];
+    snprintf(name, sizeof name, "%s", resource);
+    audit_trim_partial_character(name);
+    struct request_audit_event *d = find_or_add(rq, audit, action, name);
+    if (d == NULL || d->full) {
+        return;
+    }
+    size_t n = strlen(d->detail);
+    d->full = n + 1 + strlen(detail) + sizeof MORE > sizeof d->detail;
+    snprintf(d->detail + n, sizeof d->detail - n, "%s%s",
+             n == 0 || d->full ? "" : " ", d->full ? MORE : detail);
+}
+
 void audit_event_add(struct request *rq, struct request_audit *audit,
                      enum audit_action action, enum acl_resource type,
                      struct wire_str name, const char *format, ...)
 {
-    char text[LIMIT_AUDIT_TEXT + 1];
+    char resource[LIMIT_AUDIT_TEXT + 1], detail[LIMIT_AUDIT_TEXT + 1];
     va_list args;
-    snprintf(text, sizeof text, "%s:%.*s", acl_word(acl_resources, (int)type),
-             name.n < 0 ? 0 : (int)name.n, name.n < 0 ? "" : name.p);
-    audit_trim_partial_character(text);
-    struct request_audit_event *d = find_or_add(rq, audit, action, text);
-    if (d == NULL || d->full) {
-        return;
-    }
+    snprintf(resource, sizeof resource, "%s:%.*s",
+             acl_word(acl_resources, (int)type), name.n < 0 ? 0 : (int)name.n,
+             name.n < 0 ? "" : name.p);
     va_start(args, format);
-    vsnprintf(text, sizeof text, format, args);
+    vsnprintf(detail, sizeof detail, format, args);
     va_end(args);
-    size_t n = strlen(d->detail);
-    d->full = n + 1 + strlen(text) + sizeof MORE > sizeof d->detail;
-    snprintf(d->detail + n, sizeof d->detail - n, "%s%s",
-             n == 0 || d->full ? "" : " ", d->full ? MORE : text);
+    audit_event_add_to(rq, audit, action, resource, detail);
 }
 
 static struct audit_texts texts_of(const struct request_audit *audit,

@@ -22,6 +22,10 @@ void audit_event_add(struct request *rq, struct request_audit *audit,
                      enum audit_action action, enum acl_resource type,
                      struct wire_str name, const char *format, ...)
     __attribute__((format(printf, 6, 7)));
+/* The same for a resource that ACLs do not name, such as "role:billing". */
+void audit_event_add_to(struct request *rq, struct request_audit *audit,
+                        enum audit_action action, const char *resource,
+                        const char *detail);
 /* As request_respond, after shard 0 has queued the events. It does not wait for
  * the controller. `response` must live as long as the request. */
 void audit_event_respond(struct request *rq, struct request_audit *audit,

@@ -1,21 +1,37 @@
-/* The stage of ACLs: the access that removing an ACL, or giving records a new
- * topic name, grants. */
+/* The stage of ACLs: the access that is granted by removing an ACL, by changing
+ * a role's members, or by giving records a new topic name. */
 #include "base/assert.h"
+#include "metadata/security/roles.h"
+#include "net/api/authorizer.h"
 #include "net/api/security/acl_wire.h"
 #include "net/preview/preview_impl.h"
 
-#define DESCRIBE_ACLS_VERSION 2
 #define OPEN_KEY "allow.everyone.if.no.acl.found"
+#define SUPER_KEY "super.users"
 #define ACLS_PER_STEP 250
+/* Reading a role costs as much as this many other assessments. */
+#define ROLE_COST 25
+#define ASSESSMENTS_PER_STEP 25
+
+/* The changes that add and remove one ACL. Each may be NULL. */
+struct fate {
+    struct preview_change *added_by, *removed_by;
+};
 
 struct acls_stage {
     bool listed;
-    bool open; /* false if the brokers are known to need an ACL */
-    /* The cluster's ACLs and the added ones. */
+    bool open;               /* false if the brokers are known to need an ACL */
+    const char *super_users; /* NULL if it is unknown */
+    bool hides_settings;     /* the user may not read those two */
+    /* The cluster's ACLs and the added ones, and the fate of each. */
     struct acls all;
-    /* For each of `all`: the change that removes it, or NULL. */
-    struct preview_change **removed_by;
-    struct acls remaining; /* it borrows the strings of `all` */
+    struct fate *fates;
+    /* They borrow the strings of `all`. */
+    struct acls before, remaining;
+    struct risk_role role;     /* the latest that was needed */
+    const char *role_with_new; /* the latest that got a member */
+    bool adds_denial, has_group_members;
+    int cost; /* of the present step */
     int resource_at, at;
 };
 
@@ -46,12 +62,57 @@ static bool to_acl(const struct preview_changes_request_acl *in,
     return acl_is_whole(out);
 }
 
-static const char *label_of(const struct acl *acl, struct arena *arena)
+bool preview_adds_to_role(const struct preview_change *c)
 {
-    return arena_printf(arena, "%s %s %s:%s%s", acl->principal,
-                        acl_word(acl_operations, acl->operation),
-                        acl_word(acl_resources, acl->resource), acl->name,
-                        acl->pattern == ACL_PREFIXED ? "*" : "");
+    struct arena arena = {0};
+    struct acl acl;
+    bool adds = c->operation == PREVIEW_ADD_ACL &&
+                to_acl(c->in->acl, &arena, &acl) &&
+                risk_role_named_by(&acl) != NULL &&
+                (acl.permission == ACL_DENY || acl_is_membership(&acl));
+    arena_free(&arena);
+    return adds;
+}
+
+/* `acl` is NULL for a filter. */
+static void add_risks(struct preview *p, struct preview_change *c,
+                      const struct acl *acl, const struct risks *risks)
+{
+    if (acl == NULL) {
+        preview_add_risks(p, c, "acl", "", risks->first);
+    } else if (acl_is_membership(acl)) {
+        preview_add_risks(p, c, "role", membership_role(acl), risks->first);
+    } else {
+        preview_add_risks(
+            p, c, "acl",
+            arena_printf(risks->arena, "%s %s %s:%s%s", acl->principal,
+                         acl_word(acl_operations, acl->operation),
+                         acl_word(acl_resources, acl->resource), acl->name,
+                         acl->pattern == ACL_PREFIXED ? "*" : ""),
+            risks->first);
+    }
+}
+
+/* The role that one of `all` names, or NULL. */
+static const struct risk_role *role_of(struct preview *p, const struct acl *acl)
+{
+    struct acls_stage *s = p->acls;
+    const char *named = p->options.has_roles ? risk_role_named_by(acl) : NULL;
+    if (named == NULL) {
+        return NULL;
+    }
+    if (s->role.principal == NULL || strcmp(s->role.principal, named) != 0) {
+        s->role = risk_role_of(&s->before, named);
+        s->cost += ROLE_COST;
+    }
+    return &s->role;
+}
+
+static bool is_super_role(const struct acls_stage *s, const char *role)
+{
+    return s->super_users != NULL &&
+           authorizer_is_super(s->super_users, WIRE_NULL_STR,
+                               (struct name_list){role, strlen(role) + 1});
 }
 
 /* `acl` is NULL for a filter. */
@@ -60,20 +121,55 @@ static void assess_unread(struct preview *p, struct preview_change *c,
 {
     struct arena arena = {0};
     struct risks risks = {.arena = &arena};
-    risk_of_unread_acl_removal(&risks, c->in->acl->permission_type != ACL_ALLOW,
-                               p->acls->open);
-    preview_add_risks(p, c, "acl", acl != NULL ? label_of(acl, &arena) : "",
-                      risks.first);
+    bool is_membership = acl != NULL && acl_is_membership(acl);
+    if (!is_membership) {
+        risk_of_unread_acl_removal(
+            &risks, c->in->acl->permission_type != ACL_ALLOW, p->acls->open);
+    }
+    c->out->incomplete |= acl == NULL || is_membership;
+    add_risks(p, c, acl, &risks);
     arena_free(&arena);
 }
 
 static void assess_removal(struct preview *p, struct preview_change *c,
-                           const struct acl *acl, const struct acls *remaining)
+                           const struct acl *acl)
 {
+    struct acls_stage *s = p->acls;
     struct arena arena = {0};
     struct risks risks = {.arena = &arena};
-    risk_of_acl_removal(&risks, acl, remaining);
-    preview_add_risks(p, c, "acl", label_of(acl, &arena), risks.first);
+    bool needs_role = acl->permission == ACL_DENY || acl_is_membership(acl);
+    risk_of_acl_removal(&risks, acl, needs_role ? role_of(p, acl) : NULL,
+                        s->open ? &s->remaining : NULL);
+    add_risks(p, c, acl, &risks);
+    arena_free(&arena);
+}
+
+/* The members of a role are adjacent in `all`. */
+static void assess_new_member(struct preview *p, struct preview_change *c,
+                              const struct acl *acl)
+{
+    struct acls_stage *s = p->acls;
+    struct arena arena = {0};
+    struct risks risks = {.arena = &arena};
+    const struct risk_role *role = s->listed ? role_of(p, acl) : NULL;
+    if (s->super_users == NULL) {
+        c->out->incomplete |= !s->hides_settings;
+        preview_add_gap(p,
+                        SUPER_KEY
+                        " could not be read, so a new member of a role may "
+                        "become a super user",
+                        KAFKA_NONE);
+    } else if (is_super_role(s, membership_role(acl))) {
+        risk_of_super_member(&risks, acl);
+    }
+    if (role != NULL && (s->role_with_new == NULL ||
+                         strcmp(s->role_with_new, acl->name) != 0)) {
+        risk_of_first_member(&risks, acl, role);
+    }
+    s->role_with_new = acl->name;
+    s->adds_denial |= role != NULL && role->denies.n > 0;
+    c->out->incomplete |= role == NULL;
+    add_risks(p, c, acl, &risks);
     arena_free(&arena);
 }
 
@@ -98,14 +194,20 @@ static void assess_new_name(struct preview *p)
     arena_free(&arena);
 }
 
-static void assess_removals(struct preview *p)
+static void assess_acls(struct preview *p)
 {
     struct acls_stage *s = p->acls;
-    for (int n = 0; s->at < s->all.n && n < ACLS_PER_STEP / 10; s->at++) {
-        if (s->removed_by[s->at] != NULL) {
-            assess_removal(p, s->removed_by[s->at], &s->all.list[s->at],
-                           s->open ? &s->remaining : NULL);
-            n++;
+    for (s->cost = 0; s->at < s->all.n && s->cost < ASSESSMENTS_PER_STEP;
+         s->at++) {
+        const struct acl *acl = &s->all.list[s->at];
+        const struct fate *fate = &s->fates[s->at];
+        if (fate->added_by != NULL && acl_is_membership(acl)) {
+            assess_new_member(p, fate->added_by, acl);
+            s->cost++;
+        }
+        if (fate->removed_by != NULL) {
+            assess_removal(p, fate->removed_by, acl);
+            s->cost++;
         }
     }
     if (s->at == s->all.n) {
@@ -114,34 +216,53 @@ static void assess_removals(struct preview *p)
     }
 }
 
-static void collect_remaining(struct preview *p)
+static void borrow(struct acls *to, const struct acl *acl)
 {
-    struct acls_stage *s = p->acls;
-    s->remaining.capacity = s->all.n;
-    s->remaining.list =
-        arena_array(&p->arena, (size_t)s->all.n, sizeof *s->all.list);
-    for (int i = 0; i < s->all.n; i++) {
-        if (s->removed_by[i] == NULL) {
-            s->remaining.list[s->remaining.n++] = s->all.list[i];
-        }
+    to->list[to->n++] = *acl;
+    if (acl_is_membership(acl)) {
+        memberships_add(&to->memberships, acl);
     }
-    s->at = 0;
-    p->next = assess_removals;
 }
 
-static void mark_matches(struct acls_stage *s, struct preview_change *c)
+static void split_by_fate(struct preview *p)
 {
+    struct acls_stage *s = p->acls;
+    for (int n = 0; n < ACLS_PER_STEP && s->at < s->all.n; n++, s->at++) {
+        const struct acl *acl = &s->all.list[s->at];
+        if (s->fates[s->at].added_by == NULL) {
+            borrow(&s->before, acl);
+        } else if (acl->permission == ACL_DENY) {
+            s->adds_denial |= risk_role_named_by(acl) != NULL;
+        }
+        if (s->fates[s->at].removed_by == NULL) {
+            borrow(&s->remaining, acl);
+        }
+        s->has_group_members |=
+            acl_is_membership(acl) &&
+            principal_name(acl->principal, PRINCIPAL_GROUP) != NULL;
+    }
+    if (s->at == s->all.n) {
+        s->at = 0;
+        p->next = assess_acls;
+    }
+}
+
+static void mark_matches(struct preview *p, struct preview_change *c)
+{
+    struct acls_stage *s = p->acls;
     const struct preview_changes_request_acl *in = c->in->acl;
-    const struct acl_filter filter = {.resource = in->resource_type,
-                                      .pattern = in->resource_pattern_type,
-                                      .operation = in->operation,
-                                      .permission = in->permission_type,
-                                      .name = in->resource_name,
-                                      .principal = in->principal,
-                                      .host = in->host};
+    const struct acl_filter filter = {
+        .resource = in->resource_type,
+        .pattern = in->resource_pattern_type,
+        .operation = in->operation,
+        .permission = in->permission_type,
+        .name = in->resource_name,
+        .principal = in->principal,
+        .host = in->host,
+        .skips_memberships = p->options.skips_memberships};
     for (int i = 0; i < s->all.n; i++) {
         if (acl_filter_takes(&filter, &s->all.list[i])) {
-            s->removed_by[i] = c;
+            s->fates[i].removed_by = c;
         }
     }
 }
@@ -154,33 +275,57 @@ static void mark_removed(struct preview *p)
     struct acl acl;
     bool whole = c != NULL && to_acl(c->in->acl, &arena, &acl);
     if (c == NULL) {
-        p->next = collect_remaining;
+        p->next = split_by_fate;
     } else if (!s->listed) {
         assess_unread(p, c, whole ? &acl : NULL);
     } else if (!whole) {
-        mark_matches(s, c);
+        mark_matches(p, c);
     } else if (acls_have(&s->all, &acl)) {
-        s->removed_by[acls_index(&s->all, &acl)] = c;
+        s->fates[acls_index(&s->all, &acl)].removed_by = c;
     } else {
         /* The ACL does not exist, or the broker is behind. */
-        c->out->incomplete = s->open || acl.permission == ACL_DENY;
+        c->out->incomplete =
+            s->open || acl.permission == ACL_DENY || acl_is_membership(&acl);
     }
     arena_free(&arena);
+}
+
+static void mark_added(struct preview *p)
+{
+    struct acls_stage *s = p->acls;
+    struct preview_change *c = preview_next_change(p, PREVIEW_ADD_ACL);
+    struct arena arena = {0};
+    struct acl acl;
+    if (c == NULL) {
+        p->at = 0;
+        p->next = mark_removed;
+    } else if (c->is_new && to_acl(c->in->acl, &arena, &acl)) {
+        s->fates[acls_index(&s->all, &acl)].added_by = c;
+    }
+    arena_free(&arena);
+}
+
+static struct acls space_for(struct preview *p, int n)
+{
+    return (struct acls){
+        .list = arena_array(&p->arena, (size_t)n, sizeof(struct acl)),
+        .capacity = n};
 }
 
 static void add_new(struct preview *p)
 {
     struct acls_stage *s = p->acls;
-    const struct preview_change *c = preview_next_change(p, PREVIEW_ADD_ACL);
+    struct preview_change *c = preview_next_change(p, PREVIEW_ADD_ACL);
     struct arena arena = {0};
     struct acl acl;
     if (c == NULL) {
-        s->removed_by = arena_array(&p->arena, (size_t)s->all.n,
-                                    sizeof(struct preview_change *));
+        s->fates = arena_array(&p->arena, (size_t)s->all.n, sizeof *s->fates);
+        s->before = space_for(p, s->all.n);
+        s->remaining = space_for(p, s->all.n);
         p->at = 0;
-        p->next = mark_removed;
+        p->next = mark_added;
     } else if (to_acl(c->in->acl, &arena, &acl)) {
-        (void)acls_add(&s->all, &acl);
+        c->is_new = acls_add(&s->all, &acl);
     }
     arena_free(&arena);
 }
@@ -230,7 +375,8 @@ static void read_list(struct preview *p)
     }
     p->acls->listed = error == KAFKA_NONE;
     p->next = p->acls->listed ? add_listed : add_new;
-    if (!p->acls->listed && preview_has(p, PREVIEW_REMOVE_ACL)) {
+    if (!p->acls->listed && (preview_has(p, PREVIEW_REMOVE_ACL) ||
+                             preview_has(p, PREVIEW_ADD_ACL))) {
         preview_add_gap(p,
                         "The ACLs could not be read, so this change may grant "
                         "more access than is reported",
@@ -241,11 +387,14 @@ static void read_list(struct preview *p)
 static void ask_for_acls(struct preview *p)
 {
     const struct describe_acls_request in = acl_describe_request(NULL);
-    preview_ask(p,
-                (struct preview_query){.api = API_DESCRIBE_ACLS,
-                                       .version = DESCRIBE_ACLS_VERSION,
-                                       .request = &in},
-                read_list);
+    /* Without roles, a stored membership has no meaning, and is not listed. */
+    int16_t version =
+        p->options.has_roles ? ACL_USER_VERSION : ACL_USER_VERSION - 1;
+    preview_ask(
+        p,
+        (struct preview_query){
+            .api = API_DESCRIBE_ACLS, .version = version, .request = &in},
+        read_list);
 }
 
 static void ask_if_open(struct preview *p);
@@ -253,11 +402,17 @@ static void ask_if_open(struct preview *p);
 static void read_if_open(struct preview *p)
 {
     const struct describe_configs_response *r = p->response;
-    struct wire_str value = preview_config_value(
-        r != NULL && r->n_results == 1 ? r->results : NULL, OPEN_KEY);
+    const struct describe_configs_response_result *result =
+        r != NULL && r->n_results == 1 ? r->results : NULL;
+    struct wire_str value = preview_config_value(result, OPEN_KEY);
+    p->acls->hides_settings |=
+        result != NULL &&
+        result->error_code == KAFKA_CLUSTER_AUTHORIZATION_FAILED;
     p->acls->open = !wire_str_is(value, "false");
     p->next = ask_if_open;
     if (value.n >= 0) {
+        p->acls->super_users =
+            preview_text(&p->arena, preview_config_value(result, SUPER_KEY));
         p->acls->at = p->cluster.n_brokers;
     }
 }
@@ -265,7 +420,7 @@ static void read_if_open(struct preview *p)
 /* Asks the brokers in turn, until one tells. */
 static void ask_if_open(struct preview *p)
 {
-    static const char *const keys[] = {OPEN_KEY, NULL};
+    static const char *const keys[] = {OPEN_KEY, SUPER_KEY, NULL};
     struct acls_stage *s = p->acls;
     if (s->at == p->cluster.n_brokers) {
         s->at = 0;
@@ -282,7 +437,7 @@ void preview_check_acls(struct preview *p)
 {
     bool needed = preview_has(p, PREVIEW_REMOVE_ACL);
     for (int i = 0; !needed && i < p->in->n_changes; i++) {
-        needed = preview_renames(&p->changes[i]);
+        needed = preview_renames(&p->changes[i]) || p->changes[i].adds_to_role;
     }
     if (!needed) {
         preview_end_stage(p);
@@ -293,24 +448,94 @@ void preview_check_acls(struct preview *p)
     p->next = ask_if_open;
 }
 
-const struct preview_change *preview_revoking_change(
-    const struct preview *p, struct acl_question question)
+/* ---- the clients that lose access ---------------------------------------- */
+bool preview_adds_denial(const struct preview *p)
 {
-    const struct acls_stage *s = p->acls;
-    if (s == NULL || !s->listed) {
+    return p->acls != NULL && p->acls->listed && p->acls->adds_denial;
+}
+
+bool preview_has_group_members(const struct preview *p)
+{
+    return p->acls != NULL && p->acls->has_group_members;
+}
+
+static const struct fate *fate_of(const struct acls_stage *s,
+                                  const struct acl *acl)
+{
+    return &s->fates[acls_index(&s->all, acl)];
+}
+
+static const struct fate *fate_of_member(const struct acls_stage *s,
+                                         const char *role, struct wire_str user,
+                                         struct arena *arena)
+{
+    const struct acl acl = role_membership(
+        role, arena_printf(arena, PRINCIPAL_USER "%.*s", (int)user.n, user.p),
+        arena);
+    return fate_of(s, &acl);
+}
+
+/* The change that makes an ACL begin, or else cease, to apply to the user. */
+static const struct preview_change *change_of(const struct acls_stage *s,
+                                              const struct acl *acl,
+                                              struct wire_str user, bool begins,
+                                              struct arena *arena)
+{
+    const char *role = principal_name(acl->principal, PRINCIPAL_ROLE);
+    const struct fate *fate = fate_of(s, acl);
+    if (role != NULL && (begins ? fate->added_by : fate->removed_by) == NULL) {
+        fate = fate_of_member(s, role, user, arena);
+    }
+    return begins ? fate->added_by : fate->removed_by;
+}
+
+static const struct preview_change *find_revoking(const struct acls_stage *s,
+                                                  struct acl_question q,
+                                                  bool is_super,
+                                                  struct arena *arena)
+{
+    const struct name_list none = {0};
+    q.allow_without = s->open;
+    q.roles = roles_resolve(&s->remaining, q.user, none, arena);
+    struct acl_decision after = acls_decide(&s->remaining, &q);
+    if (after.allowed ||
+        (s->super_users != NULL &&
+         authorizer_is_super(s->super_users, q.user, q.roles))) {
         return NULL;
     }
-    question.allow_without = s->open;
-    struct acl_decision before = acls_decide(&s->all, &question);
-    return before.allowed && before.by != NULL &&
-                   !acls_decide(&s->remaining, &question).allowed
-               ? s->removed_by[before.by - s->all.list]
-               : NULL;
+    q.roles = roles_resolve(&s->before, q.user, none, arena);
+    for (const char *r = NULL; (r = name_list_next(q.roles, r)) != NULL;) {
+        if (is_super_role(s, r)) {
+            return fate_of_member(s, r, q.user, arena)->removed_by;
+        }
+    }
+    struct acl_decision before = acls_decide(&s->before, &q);
+    if (is_super || !before.allowed) {
+        return NULL;
+    }
+    return after.by != NULL    ? change_of(s, after.by, q.user, true, arena)
+           : before.by != NULL ? change_of(s, before.by, q.user, false, arena)
+                               : NULL;
+}
+
+const struct preview_change *preview_revoking_change(
+    const struct preview *p, struct acl_question question, bool is_super)
+{
+    if (p->acls == NULL || !p->acls->listed) {
+        return NULL;
+    }
+    struct arena arena = {0};
+    const struct preview_change *c =
+        find_revoking(p->acls, question, is_super, &arena);
+    arena_free(&arena);
+    return c;
 }
 
 void preview_free_acls(struct preview *p)
 {
     if (p->acls != NULL) {
+        memberships_clear(&p->acls->before.memberships);
+        memberships_clear(&p->acls->remaining.memberships);
         acls_clear(&p->acls->all);
     }
 }

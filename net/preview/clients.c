@@ -1,5 +1,5 @@
-/* The stage of clients: the recent clients that a deletion would break. They
- * only inform, and so are no risks. */
+/* The stage of clients: the recent clients that a deletion or a Deny would
+ * break. They only inform, and so are no risks. */
 #include <sys/param.h>
 
 #include "net/preview/preview_impl.h"
@@ -51,7 +51,7 @@ static void assess(struct preview *p,
         .resource = ACL_TOPIC,
         .name = row->topic};
     const struct preview_change *revoking =
-        row->super_user ? NULL : preview_revoking_change(p, question);
+        preview_revoking_change(p, question, row->super_user);
     arena_free(&arena);
     for (int i = 0; i < p->in->n_changes; i++) {
         struct preview_change *c = &p->changes[i];
@@ -99,13 +99,22 @@ static void read_clients(struct preview *p)
             r->clients_coverage.complete_ms > 0 ? " within the last hour"
                                                 : ""));
     }
+    if (preview_has_group_members(p)) {
+        const char *gap = preview_text(p->results, p->out->clients_gap);
+        p->out->clients_gap = wire_str_of(arena_printf(
+            p->results,
+            "%s%sThe groups in clients' tokens are not recorded, so roles "
+            "that clients have through a group were not considered.",
+            gap, gap[0] != '\0' ? " " : ""));
+    }
     p->next = assess_next;
 }
 
 void preview_check_clients(struct preview *p)
 {
     bool any_topic = preview_has(p, PREVIEW_DELETE_USER) ||
-                     preview_has(p, PREVIEW_REMOVE_ACL);
+                     preview_has(p, PREVIEW_REMOVE_ACL) ||
+                     preview_adds_denial(p);
     if (!p->in->include_clients ||
         (!any_topic && !preview_has(p, PREVIEW_DELETE_TOPIC))) {
         preview_end_stage(p);

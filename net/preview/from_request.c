@@ -7,6 +7,7 @@
 #include "schema/alter_configs.h"
 #include "schema/alter_partition_reassignments.h"
 #include "schema/alter_share_group_offsets.h"
+#include "schema/create_acls.h"
 #include "schema/create_partitions.h"
 #include "schema/delete_acls.h"
 #include "schema/delete_groups.h"
@@ -275,6 +276,24 @@ static void of_acls(struct builder *b, const void *request)
     }
 }
 
+static void of_new_acls(struct builder *b, const void *request)
+{
+    const struct create_acls_request *in = request;
+    for (int i = 0; i < in->n_creations; i++) {
+        const struct create_acls_request_creation *c = &in->creations[i];
+        const struct preview_changes_request_acl acl = {
+            .resource_type = c->resource_type,
+            .resource_name = c->resource_name,
+            .resource_pattern_type = c->resource_pattern_type,
+            .principal = c->principal,
+            .host = c->host,
+            .operation = c->operation,
+            .permission_type = c->permission_type};
+        begin_change(b, PREVIEW_ADD_ACL, WIRE_NULL_STR)->acl =
+            arena_copy(b->arena, &acl, sizeof acl);
+    }
+}
+
 /* Unless it accepts a loss, the request is rejected if there would be one. */
 static void of_disk(struct builder *b, const void *request)
 {
@@ -306,6 +325,7 @@ static const struct translation {
     {API_ALTER_CONFIGS, of_configs},
     {API_ALTER_PARTITION_REASSIGNMENTS, of_reassignments},
     {API_ALTER_SHARE_GROUP_OFFSETS, of_share_reset},
+    {API_CREATE_ACLS, of_new_acls},
     {API_CREATE_PARTITIONS, of_partitions},
     {API_DELETE_ACLS, of_acls},
     {API_DELETE_GROUPS, of_groups},
@@ -404,7 +424,16 @@ enum preview_effect preview_effect_of(
         index >= 0 ? changes->changes[index].name : WIRE_STR("");
     /* An ACL has no name, but its result has the position of its change. */
     struct delete_acls_response deleted;
-    if (api == API_DELETE_ACLS && index >= 0) {
+    struct create_acls_response one;
+    const struct create_acls_response *created = response;
+    if (api == API_CREATE_ACLS && index >= 0) {
+        if (index >= created->n_results) {
+            return EFFECT_NONE;
+        }
+        one = (struct create_acls_response){.results = &created->results[index],
+                                            .n_results = 1};
+        response = &one;
+    } else if (api == API_DELETE_ACLS && index >= 0) {
         deleted = *(const struct delete_acls_response *)response;
         if (index >= deleted.n_filter_results) {
             return EFFECT_NONE;

@@ -21,6 +21,8 @@ struct preview_options {
     bool no_groups; /* the cluster is known to have no groups */
     /* ACLs may hide some from the user, whether or not such exist. */
     bool hides_groups, hides_topics;
+    bool has_roles;         /* the cluster is known to have roles */
+    bool skips_memberships; /* as in struct acl_filter */
 };
 
 /* With neither `broker` nor `group`, any broker can respond. */

@@ -24,6 +24,8 @@ struct preview_change {
     bool has_risky_key;   /* it sets or removes a key that can delete data */
     bool changes_default; /* a broker's key that topics or groups inherit */
     bool settings_assessed;
+    bool adds_to_role; /* see preview_adds_to_role */
+    bool is_new;       /* it adds an ACL that the cluster does not have */
     bool watches_jobs; /* see preview_watch_jobs */
     /* in->partitions, each with its topic, sorted; NULL until it is needed. */
     struct preview_changes_request_partition *sorted;
@@ -116,10 +118,19 @@ void preview_classify_settings(struct preview_change *c);
 void preview_watch_jobs(struct preview *p, struct preview_change *c,
                         bool of_group, const char *name, const char *key);
 bool preview_renames(const struct preview_change *c);
-/* The removal of an ACL after which the operation is no longer allowed, or
- * NULL. Call after the stage of ACLs. */
+/* Whether it adds a member, or a Deny ACL, to a role. */
+bool preview_adds_to_role(const struct preview_change *c);
+
+/* Call these after the stage of ACLs. */
+/* Whether an added ACL or membership can deny something to a client. */
+bool preview_adds_denial(const struct preview *p);
+/* Whether some role has a group as a member, before or after the changes. */
+bool preview_has_group_members(const struct preview *p);
+/* The change of an ACL or membership after which the operation is no longer
+ * allowed, or NULL. It counts the roles that name the user, but not those of
+ * groups. `is_super` is about the present. */
 const struct preview_change *preview_revoking_change(
-    const struct preview *p, struct acl_question question);
+    const struct preview *p, struct acl_question question, bool is_super);
 
 void preview_free_settings(struct preview *p);
 void preview_free_queues(struct preview *p);

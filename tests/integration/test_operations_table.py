@@ -105,7 +105,7 @@ def test_the_previews_and_their_permissions_are_the_brokers():
 def test_the_audit_log_covers_the_apis_of_previewed_risks():
     """The others carry no risk, or too little of the change to find one."""
     exempt = {
-        *("CreateAcls", "OffsetCommit", "OffsetDelete", "AlterReplicaLogDirs", "DrainBroker"),
+        *("OffsetCommit", "OffsetDelete", "AlterReplicaLogDirs", "DrainBroker"),
         *("RedriveShareGroup", "RestoreRecords", "RestoreSettings", "AlterUserScramCredentials"),
     }
     previewed = {api for row in rows() if row["preview"] for api in row["apis"].split(", ") if api}

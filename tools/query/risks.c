@@ -48,7 +48,8 @@ static const char *one_line(struct arena *arena, const char *text)
     return out;
 }
 
-/* `rows` have the same message. One about jobs names its group and topic. */
+/* `rows` have the same message. One about jobs names its group and topic, and
+ * one about a role names the role. */
 static void warn(const struct cli *cli, const json_t *rows)
 {
     const json_t *first = json_array_get(rows, 0);
@@ -56,7 +57,8 @@ static void warn(const struct cli *cli, const json_t *rows)
     struct arena arena = {0};
     const char *subject = "";
     if (!row_is(first, "name", "") && !row_is(first, "kind", "jobs") &&
-        !row_is(first, "resource", "acl")) {
+        !row_is(first, "resource", "acl") &&
+        !row_is(first, "resource", "role")) {
         const char *noun = row_text(first, "resource");
         subject = arena_printf(&arena, "%c%s%s", toupper((unsigned char)*noun),
                                noun + 1, n > 1 ? "s" : "");

@@ -26,6 +26,16 @@ static void add_warning(struct request *rq, struct warning_call *call,
                         const struct preview_changes_response_risk *r,
                         bool timed_out)
 {
+    const char *prefix =
+        timed_out ? "If the change that timed out takes effect: " : "";
+    if (wire_str_is(r->resource, "role")) {
+        audit_event_add_to(
+            rq, &call->audit, AUDIT_WARNING,
+            arena_printf(&rq->arena, AUDIT_ROLE_PREFIX "%s",
+                         api_cstr(rq, r->name)),
+            arena_printf(&rq->arena, "%s%s", prefix, api_cstr(rq, r->message)));
+        return;
+    }
     bool of_topic = wire_str_is(r->resource, "topic") ||
                     wire_str_is(r->resource, "deleted topic");
     enum acl_resource type = of_topic                            ? ACL_TOPIC
@@ -37,11 +47,10 @@ static void add_warning(struct request *rq, struct warning_call *call,
             ? ""
             : arena_printf(&rq->arena, "%s %s: ", api_cstr(rq, r->resource),
                            api_cstr(rq, r->name));
-    audit_event_add(
-        rq, &call->audit, AUDIT_WARNING, type,
-        type == ACL_CLUSTER ? WIRE_STR(ACL_CLUSTER_NAME) : r->name, "%s%s%.*s",
-        timed_out ? "If the change that timed out takes effect: " : "", subject,
-        (int)r->message.n, r->message.p);
+    audit_event_add(rq, &call->audit, AUDIT_WARNING, type,
+                    type == ACL_CLUSTER ? WIRE_STR(ACL_CLUSTER_NAME) : r->name,
+                    "%s%s%.*s", prefix, subject, (int)r->message.n,
+                    r->message.p);
 }
 
 /* Returns the number of warnings that it leaves out. With `call` NULL, it only

@@ -7,6 +7,7 @@
 #include "net/api/api.h"
 #include "net/front.h"
 #include "raft/limits.h"
+#include "schema/apis.h"
 
 /* The previews of a shard that query at the same time. Each holds up to three
  * responses. The others wait. */
@@ -169,6 +170,9 @@ void preview_call_begin(struct request *rq, struct preview_call *call)
     bool limited = !call->internal && access_acls(rq) != NULL;
     const struct preview_options options = {
         .same_defaults = call->internal,
+        .has_roles = image_level(rq->shard->image) >= LEVEL_ACL_ROLES,
+        .skips_memberships = rq->api_key == API_DELETE_ACLS &&
+                             rq->api_version < ACL_USER_VERSION,
         .no_groups = access_offsets_topic(rq) == NULL,
         .hides_groups = limited && !access_describes_every(rq, ACL_GROUP),
         .hides_topics = limited && !access_describes_every(rq, ACL_TOPIC)};

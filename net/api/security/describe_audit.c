@@ -4,7 +4,8 @@
 #include "net/api/api.h"
 #include "schema/describe_audit.h"
 
-static void fill_events(struct request *rq, int64_t since_ms,
+static void fill_events(struct request *rq,
+                        const struct describe_audit_request *in,
                         struct describe_audit_response *out)
 {
     const struct audit *audit = access_audit(rq);
@@ -12,16 +13,19 @@ static void fill_events(struct request *rq, int64_t since_ms,
     out->events = api_alloc(rq, (size_t)audit->n, sizeof *out->events);
     DL_FOREACH(audit->list, e)
     {
-        if (e->at_ms >= since_ms) {
+        if (e->at_ms >= in->since_ms) {
+            const struct audit_texts t =
+                in->name_roles ? audit_name_roles(e->texts, &rq->arena)
+                               : e->texts;
             out->events[out->n_events++] =
                 (struct describe_audit_response_event){
                     .index = (int64_t)e->index,
                     .time_ms = e->at_ms,
-                    .user = api_copy(rq, e->texts.user),
-                    .address = api_copy(rq, e->texts.address),
-                    .action = api_copy(rq, e->texts.action),
-                    .resource = api_copy(rq, e->texts.resource),
-                    .detail = api_copy(rq, e->texts.detail)};
+                    .user = api_copy(rq, t.user),
+                    .address = api_copy(rq, t.address),
+                    .action = api_copy(rq, t.action),
+                    .resource = api_copy(rq, t.resource),
+                    .detail = api_copy(rq, t.detail)};
         }
     }
 }
@@ -47,7 +51,7 @@ void api_describe_audit(struct request *rq)
     }
     out.error_code = (int16_t)e;
     if (e == KAFKA_NONE) {
-        fill_events(rq, in.since_ms, &out);
+        fill_events(rq, &in, &out);
     }
     request_respond(rq, &describe_audit_response_message, &out);
 }

@@ -300,6 +300,37 @@ def test_a_new_name_or_policy_of_restored_records_is_reported(start_cluster, por
     await_audit(cluster, [escapes, f"acl User:analyst read topic:pay: {grants}"])
 
 
+def test_changes_of_members_warn_everywhere_and_are_audited_as_roles(cluster):
+    first = "User:ann is the first member of the role pv, so the role's stored ACLs begin to apply"
+    lifts = "This removes User:ann from the role pv, which has a Deny (deny read topic:pv.pay)."
+    deny = {"principal": "Role:pv", "resource_type": 2, "resource_name": "pv.pay", "host": "*"}
+    deny |= {"operation": 3, "permission_type": 2}
+    ann = deny | {"principal": "User:ann", "resource_type": 7, "resource_name": "Role:pv"}
+    ann |= {"operation": 2, "permission_type": 3}
+    assert rest(cluster, "POST", "/v1/admin/create_acls", {"creations": [deny]}) == (200, [])
+    [text] = comes_to(
+        lambda: messages(preview(cluster, {"operation": "add-acl", "acl": ann})), bool
+    )
+    assert text.startswith(first)
+    assert f"Warning: {text}" in warned(cluster, "role add pv User:ann --dry-run")
+    assert applied(cluster, "roles: [{name: pv, members: ['User:ann']}]") == [text]
+    assert rest(cluster, "POST", "/v1/admin/create_acls", {"creations": [ann]}) == (200, [text])
+
+    [text] = applied(cluster, "roles: []", "--prune roles --prefix pv")
+    assert text.startswith(lifts)
+    [grants] = messages(cluster.http("/v1/risks/acl", {"creations": [deny]}).body)
+    assert "to the members of the role pv" in grants
+    assert text in warned(cluster, "role remove pv User:ann")
+    assert warned(cluster, "acl remove Role:pv read topic:pv.pay") == ""
+    await_audit(cluster, [first, lifts])
+    events = [e for e in cluster.ask("audit") if e["resource"] == "role:pv"]
+    assert [(e["action"], e["detail"]) for e in events if e["action"] != "warning"] == [
+        ("add-member", "User:ann"),
+        ("remove-member", "User:ann"),
+    ]
+    assert len(events) == 4
+
+
 def test_deleting_a_schema_warns_of_producers_and_stored_records(cluster):
     cluster.register("pv-value", '"string"')
     change = {"operation": "delete-schema", "name": "pv-value", "permanent": True}

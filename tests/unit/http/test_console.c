@@ -172,11 +172,17 @@ START_TEST(test_audit_warnings__do_not_drop_the_change_of_a_client_that_left)
     begin(_i, 1, "");
     create_offsets_topic();
     unit_client_connect(&c, sim, host, "b0:9092", &arena);
+    if (_i == 2) {
+        sim_node_pause(brokers[2].node, sim_now_ns(sim) + SIM_S / 4);
+    }
     send_shorter(&c, "7000", 0, 0);
     ck_assert(sim_run_while_not(sim, is_previewing, NULL, SIM_S));
     unit_client_close(&c);
     check_audit("retention.ms=7000");
     check_audit("Records older than 7 seconds will be deleted");
+    if (_i == 2) {
+        check_audit("the change could not be checked completely");
+    }
     end();
     arena_free(&arena);
 }

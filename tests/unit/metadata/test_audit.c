@@ -229,6 +229,24 @@ START_TEST(test_acls)
 }
 END_TEST
 
+START_TEST(test_memberships__are_shown_as_roles)
+{
+    struct arena arena = {0};
+    struct audit_texts t = {"alice", NULL, "remove-acl", "user:Role:billing",
+                            "allow Group:a b all from *"};
+    struct audit_texts shown = audit_name_roles(t, &arena);
+    ck_assert_str_eq(shown.action, "remove-member");
+    ck_assert_str_eq(shown.resource, "role:billing");
+    ck_assert_str_eq(shown.detail, "Group:a b");
+    t.detail = "allow User:bob describe from *";
+    ck_assert_str_eq(audit_name_roles(t, &arena).action, "remove-acl");
+    t.detail = "allow User:bob all from *";
+    t.resource = "user:User:ann";
+    ck_assert_str_eq(audit_name_roles(t, &arena).action, "remove-acl");
+    arena_free(&arena);
+}
+END_TEST
+
 START_TEST(test_brokers)
 {
     char host[] = "h", peer[] = "10.0.0.9:9095";
@@ -598,6 +616,7 @@ int main(void)
     tcase_add_test(t, test_settings);
     tcase_add_test(t, test_secrets__are_not_told);
     tcase_add_test(t, test_acls);
+    tcase_add_test(t, test_memberships__are_shown_as_roles);
     tcase_add_test(t, test_brokers);
     tcase_add_test(t, test_no_change);
     tcase_add_test(t, test_older_level);

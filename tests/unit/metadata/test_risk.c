@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "metadata/risk/risk.h"
+#include "metadata/security/roles.h"
 
 static struct arena arena;
 static struct risks found;
@@ -189,7 +190,7 @@ static bool exposes(struct acl removed, struct acl kept)
 {
     struct acls remaining = {0};
     acls_add(&remaining, &kept);
-    risk_of_acl_removal(fresh(), &removed, &remaining);
+    risk_of_acl_removal(fresh(), &removed, NULL, &remaining);
     acls_clear(&remaining);
     return found.first != NULL;
 }
@@ -201,10 +202,10 @@ START_TEST(test_acls__expose_by_a_removed_deny_or_the_last_acl)
                      all = on_topic(ACL_LITERAL, "*");
     ck_assert(!exposes(acl, prefix) && !exposes(prefix, all));
     ck_assert(exposes(prefix, acl) && exposes(all, prefix));
-    risk_of_acl_removal(fresh(), &acl, NULL);
+    risk_of_acl_removal(fresh(), &acl, NULL, NULL);
     ck_assert_ptr_null(found.first);
     acl.permission = ACL_DENY;
-    risk_of_acl_removal(fresh(), &acl, NULL);
+    risk_of_acl_removal(fresh(), &acl, NULL, NULL);
     ck_assert(reports("Deny") && found.first->kind == RISK_ACCESS);
 }
 END_TEST
@@ -253,6 +254,55 @@ START_TEST(test_a_new_name__names_the_users_that_gain_access)
 }
 END_TEST
 
+static void add_member(struct acls *acls, const char *role, const char *member)
+{
+    const struct acl acl = role_membership(role, member, &arena);
+    ck_assert(acls_add(acls, &acl));
+}
+
+START_TEST(test_a_new_name__resolves_roles)
+{
+    struct acls acls = {0};
+    add_rule(&acls, ACL_ALLOW, "Role:old", "*", "old");
+    risk_of_new_name(fresh(), &acls, false, "pay", "old");
+    ck_assert_ptr_null(found.first);
+    add_member(&acls, "old", "User:ann");
+    risk_of_new_name(fresh(), &acls, false, "pay", "old");
+    ck_assert(reports("User:ann may not read topic pay"));
+
+    add_rule(&acls, ACL_ALLOW, "User:bob", "*", "old");
+    add_rule(&acls, ACL_ALLOW, "Role:pay", "*", "pay");
+    add_member(&acls, "pay", "User:ann");
+    add_member(&acls, "pay", "User:bob");
+    risk_of_new_name(fresh(), &acls, false, "pay", "old");
+    ck_assert_ptr_null(found.first);
+    for (int i = 0; i < 1000; i++) {
+        add_member(&acls, "old", arena_printf(&arena, "Group:%d", i));
+    }
+    risk_of_new_name(fresh(), &acls, false, "pay", "old");
+    ck_assert(reports("Group:0 and 999 more may not read topic pay"));
+    acls_clear(&acls);
+}
+END_TEST
+
+START_TEST(test_a_new_name__combines_the_groups_of_a_token)
+{
+    struct acls acls = {0};
+    add_rule(&acls, ACL_ALLOW, "Role:staff", "*", "*");
+    add_rule(&acls, ACL_DENY, "Role:guests", "*", "pay");
+    add_member(&acls, "staff", "Group:Staff");
+    risk_of_new_name(fresh(), &acls, false, "pay", "old");
+    ck_assert_ptr_null(found.first);
+    add_member(&acls, "guests", "Group:Guests");
+    risk_of_new_name(fresh(), &acls, false, "pay", "old");
+    ck_assert(reports("Group:Guests may not read") && !reports("Staff"));
+    add_rule(&acls, ACL_DENY, "Role:guests", "*", "old");
+    risk_of_new_name(fresh(), &acls, false, "pay", "old");
+    ck_assert_ptr_null(found.first);
+    acls_clear(&acls);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("risk");
@@ -268,6 +318,8 @@ int main(void)
     tcase_add_test(tc, test_jobs__are_summed_up_to_the_cut);
     tcase_add_test(tc, test_acls__expose_by_a_removed_deny_or_the_last_acl);
     tcase_add_test(tc, test_a_new_name__names_the_users_that_gain_access);
+    tcase_add_test(tc, test_a_new_name__resolves_roles);
+    tcase_add_test(tc, test_a_new_name__combines_the_groups_of_a_token);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -2,14 +2,16 @@
 #include <check.h>
 #include <stdlib.h>
 
+#include "metadata/security/roles.h"
 #include "net/api/security/acl_wire.h"
 #include "net/preview/from_request.h"
 #include "net/preview/preview.h"
+#include "schema/alter_configs.h"
 #include "schema/apis.h"
 #include "schema/delete_acls.h"
 #include "schema/describe_configs.h"
 #include "schema/describe_topic_usage.h"
-#include "schema/list_groups.h"
+#include "schema/list_partition_reassignments.h"
 
 #define N_BROKERS 2
 #define DAY "86400000"
@@ -23,6 +25,11 @@ static struct {
     bool open;
     const char *own_retention, *default_retention[N_BROKERS];
     const char *writer; /* a user that writes to t */
+    bool writer_is_super;
+    const char *default_key; /* in which the default retention is set */
+    int n_leaving;           /* replicas of t */
+    const char *super_users;
+    bool hides_brokers; /* the user may not describe their settings */
     int16_t failing_api;
     int32_t silent_broker;
     struct preview_options options;
@@ -34,6 +41,8 @@ static void setup(void)
 {
     memset(&cluster, 0, sizeof cluster);
     cluster.default_retention[0] = cluster.default_retention[1] = WEEK;
+    cluster.default_key = "log.retention.ms";
+    cluster.options.has_roles = true;
     request = (struct preview_changes_request){
         .include_clients = true,
         .changes =
@@ -80,12 +89,17 @@ static void describe_configs(const struct describe_configs_request *in,
         struct describe_configs_response_result *r = &out->results[i];
         r->resource_name = in->resources[i].resource_name;
         NEW(r->configs, 2);
-        if (in->resources[i].resource_type != ACL_TOPIC) {
+        bool of_broker = in->resources[i].resource_type != ACL_TOPIC;
+        if (of_broker && cluster.hides_brokers) {
+            r->error_code = KAFKA_CLUSTER_AUTHORIZATION_FAILED;
+        } else if (of_broker) {
+            add_value(r, "super.users", cluster.super_users, SOURCE_FILE);
             add_value(r, "allow.everyone.if.no.acl.found",
                       cluster.open ? "true" : "false", SOURCE_FILE);
         } else if (wire_str_is(r->resource_name, "t")) {
             add_value(r, "retention.ms", cluster.default_retention[broker],
                       SOURCE_FILE);
+            r->configs->synonyms->name = wire_str_of(cluster.default_key);
             add_value(r, "retention.ms", cluster.own_retention, SOURCE_TOPIC);
         } else {
             r->error_code = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
@@ -99,7 +113,7 @@ static void describe_acls(int version, struct describe_acls_response *out)
     for (int i = 0; i < cluster.acls.n; i++) {
         const struct create_acls_request_creation a =
             acl_to_wire(&cluster.acls.list[i]);
-        if (a.resource_type == ACL_USER && version < 3) {
+        if (a.resource_type == ACL_USER && version < ACL_USER_VERSION) {
             continue;
         }
         struct describe_acls_response_resource *r =
@@ -120,7 +134,15 @@ static void describe_usage(struct describe_topic_usage_response *out)
         .topic = WIRE_STR("t"),
         .role = WIRE_STR("writes"),
         .user = wire_str_of(cluster.writer),
+        .super_user = cluster.writer_is_super,
         .host = WIRE_STR("10.0.0.1")};
+}
+
+static void list_moves(struct list_partition_reassignments_response *out)
+{
+    NEW(out->topics, out->n_topics = 1)->name = WIRE_STR("t");
+    NEW(out->topics->partitions, out->topics->n_partitions = 1)->n_replicas = 3;
+    out->topics->partitions->n_removing_replicas = cluster.n_leaving;
 }
 
 static void respond(struct preview *p, const struct preview_query *q)
@@ -140,6 +162,8 @@ static void respond(struct preview *p, const struct preview_query *q)
         describe_acls(q->version, out);
     } else if (q->api == API_DESCRIBE_TOPIC_USAGE) {
         describe_usage(out);
+    } else if (q->api == API_LIST_PARTITION_REASSIGNMENTS) {
+        list_moves(out);
     }
     preview_receive(p, out, &(struct arena){0});
 }
@@ -345,6 +369,53 @@ START_TEST(test_risks_beyond_the_limit__leave_their_changes_incomplete)
 }
 END_TEST
 
+/* ---- settings and replicas ----------------------------------------------- */
+START_TEST(test_a_default_in_hours__is_compared_in_milliseconds)
+{
+    cluster.default_retention[0] = cluster.default_retention[1] = "48";
+    cluster.default_key = "log.retention.hours";
+    set("t", "retention.ms", DAY);
+    ck_assert(says(run(), "172800000 -> " DAY));
+}
+END_TEST
+
+START_TEST(test_a_shorter_retention__makes_the_share_groups_count)
+{
+    cluster.failing_api = API_LIST_GROUPS;
+    set("t", "retention.ms", DAY);
+    ck_assert(run()->incomplete);
+}
+END_TEST
+
+START_TEST(test_alter_configs__removes_the_settings_that_it_leaves_out)
+{
+    struct alter_configs_request_resource t = {.resource_type = ACL_TOPIC,
+                                               .resource_name = WIRE_STR("t")};
+    const struct alter_configs_request in = {.resources = &t, .n_resources = 1};
+    cluster.own_retention = "-1";
+    ck_assert(preview_from_request(API_ALTER_CONFIGS, &in, &arena, &request));
+    ck_assert(says(run(), "older than 7 days"));
+}
+END_TEST
+
+START_TEST(test_replicas_that_are_leaving__do_not_count)
+{
+    cluster.n_leaving = 1;
+    change("set-replication-factor", "t")->count = 2;
+    ck_assert(is_safe(run()));
+}
+END_TEST
+
+START_TEST(test_a_new_name__is_risky_if_the_acls_are_unread)
+{
+    change("undelete-topic", "t")->new_name = WIRE_STR("u");
+    ck_assert(is_safe(run()));
+    cluster.failing_api = API_DESCRIBE_ACLS;
+    change("undelete-topic", "t")->new_name = WIRE_STR("u");
+    ck_assert(says(run(), "Compare the ACLs"));
+}
+END_TEST
+
 /* ---- ACLs ---------------------------------------------------------------- */
 START_TEST(test_acl_changes__are_judged_as_a_whole)
 {
@@ -387,6 +458,158 @@ START_TEST(test_the_effect_of_an_acl_filter__is_that_of_its_own_result)
 }
 END_TEST
 
+/* ---- roles --------------------------------------------------------------- */
+static struct acl member(const char *role, const char *principal)
+{
+    return role_membership(role, principal, &arena);
+}
+
+START_TEST(test_a_removed_member__is_risky_only_if_the_role_has_a_deny)
+{
+    const struct acl ann = stored(member("r", "User:ann"));
+    stored(on_t(ACL_ALLOW, "Role:r"));
+    stored(on_t(ACL_DENY, "Role:other"));
+    cluster.open = true; /* it is the last ACL on the resource Role:r */
+    change_acl("remove-acl", ann);
+    ck_assert(is_safe(run()));
+    stored(on_t(ACL_DENY, "Role:r"));
+    change_acl("remove-acl", ann);
+    ck_assert(says(run(),
+                   "removes User:ann from the role r, which has a Deny (deny "
+                   "write topic:t)"));
+    ck_assert(wire_str_is(response->results->risks->resource, "role"));
+    change_acl("remove-acl", ann)->principal = WIRE_NULL_STR;
+    ck_assert(says(run(), "removes User:ann"));
+    cluster.options.skips_memberships = true;
+    change_acl("remove-acl", ann)->principal = WIRE_NULL_STR;
+    ck_assert(is_safe(run()));
+}
+END_TEST
+
+START_TEST(test_a_removed_deny_of_a_role__is_risky_if_it_can_have_members)
+{
+    const struct acl deny = stored(on_t(ACL_DENY, "Role:r"));
+    change_acl("remove-acl", deny);
+    ck_assert(is_safe(run()));
+    stored(member("r", "Group:g"));
+    change_acl("remove-acl", deny);
+    ck_assert(says(run(), "to the members of the role r"));
+    /* In Kafka, a client's own principal can have any type. */
+    cluster.options.has_roles = false;
+    change_acl("remove-acl", deny);
+    ck_assert(says(run(), "Removing a Deny"));
+}
+END_TEST
+
+START_TEST(test_a_first_member__activates_the_acls_that_were_stored_before)
+{
+    change_acl("add-acl", on_t(ACL_ALLOW, "Role:r"));
+    change_acl("add-acl", member("r", "User:ann"));
+    ck_assert(is_safe(run()));
+    stored(on_t(ACL_ALLOW, "Role:r"));
+    change_acl("add-acl", member("r", "User:ann"));
+    change_acl("add-acl", member("r", "User:bob"));
+    ck_assert(is_safe(run()));
+    ck_assert(says(response->results, "begin to apply: allow write topic:t."));
+    stored(member("r", "User:bob"));
+    change_acl("add-acl", member("r", "User:ann"));
+    ck_assert(is_safe(run()));
+}
+END_TEST
+
+START_TEST(test_a_new_member__can_become_a_super_user)
+{
+    cluster.super_users = "User:admin; Role:ops";
+    change_acl("add-acl", member("op", "User:ann"));
+    ck_assert(is_safe(run()));
+    change_acl("add-acl", member("ops", "Group:g"));
+    ck_assert(says(run(), "makes everyone in Group:g a super user"));
+    change_acl("add-acl", stored(member("ops", "Group:g")));
+    ck_assert(is_safe(run()));
+}
+END_TEST
+
+START_TEST(test_unread_roles__are_incomplete)
+{
+    const struct acl bob = stored(member("r", "User:bob"));
+    cluster.options.has_roles = _i != 0;
+    cluster.failing_api = _i == 1 ? API_DESCRIBE_ACLS : 0;
+    change_acl("remove-acl", bob);
+    change_acl("add-acl", member("r", "User:ann"));
+    ck_assert(run()->incomplete && response->results->incomplete);
+}
+END_TEST
+
+START_TEST(test_unread_super_users__are_incomplete_unless_they_are_hidden)
+{
+    cluster.hides_brokers = true;
+    change_acl("add-acl", member("r", "User:ann"));
+    ck_assert(is_safe(run()) && response->n_gaps == 1);
+    cluster.failing_api = API_DESCRIBE_CONFIGS;
+    change_acl("add-acl", member("r", "User:ann"));
+    ck_assert(run()->incomplete);
+}
+END_TEST
+
+static int n_affected(const char *operation, struct acl acl)
+{
+    change_acl(operation, acl);
+    return run()->n_clients;
+}
+
+START_TEST(test_a_client__is_affected_through_its_roles)
+{
+    const struct acl allow = stored(on_t(ACL_ALLOW, "Role:r")),
+                     ann = stored(member("r", "User:ann"));
+    stored(on_t(ACL_DENY, "Role:banned"));
+    cluster.writer = "ann";
+    ck_assert_int_eq(n_affected("remove-acl", allow), 1);
+    ck_assert_int_eq(n_affected("remove-acl", ann), 1);
+    ck_assert_int_eq(n_affected("add-acl", member("banned", "User:ann")), 1);
+    ck_assert_int_eq(n_affected("add-acl", member("banned", "User:bob")), 0);
+    ck_assert_int_eq(n_affected("add-acl", on_t(ACL_DENY, "Role:r")), 1);
+    const struct acl own = stored(on_t(ACL_ALLOW, "User:ann"));
+    ck_assert_int_eq(n_affected("remove-acl", ann), 0);
+    ck_assert_int_eq(n_affected("remove-acl", own), 0);
+    ck_assert_int_lt(response->clients_gap.n, 0);
+    stored(member("r", "Group:g"));
+    ck_assert_int_eq(n_affected("remove-acl", own), 0);
+    ck_assert_ptr_nonnull(strstr(response->clients_gap.p, "through a group"));
+}
+END_TEST
+
+START_TEST(test_a_super_user__is_affected_only_by_losing_that_role)
+{
+    const struct acl ann = stored(member("ops", "User:ann")),
+                     own = stored(on_t(ACL_ALLOW, "User:ann"));
+    cluster.super_users = "Role:ops";
+    cluster.writer = "ann";
+    cluster.writer_is_super = true;
+    ck_assert_int_eq(n_affected("remove-acl", own), 0);
+    ck_assert_int_eq(n_affected("remove-acl", ann), 0);
+    ck_assert(acls_remove(&cluster.acls, &own));
+    ck_assert_int_eq(n_affected("remove-acl", ann), 1);
+    cluster.super_users = "Role:ops;User:ann";
+    ck_assert_int_eq(n_affected("remove-acl", ann), 0);
+    cluster.hides_brokers = true;
+    stored(on_t(ACL_ALLOW, "User:bob"));
+    ck_assert_int_eq(n_affected("remove-acl", stored(own)), 0);
+}
+END_TEST
+
+START_TEST(test_the_effect_of_a_new_acl__is_that_of_its_own_result)
+{
+    struct create_acls_response r = {0};
+    NEW(r.results, r.n_results = 2)->error_code = KAFKA_INVALID_REQUEST;
+    change("add-acl", "");
+    change("add-acl", "");
+    ck_assert_int_eq(preview_effect_of(API_CREATE_ACLS, &r, &request, 0),
+                     EFFECT_NONE);
+    ck_assert_int_eq(preview_effect_of(API_CREATE_ACLS, &r, &request, 1),
+                     EFFECT_SOME);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("preview");
@@ -414,6 +637,25 @@ int main(void)
     tcase_add_test(tc, test_a_client__is_affected_if_no_other_acl_allows_it);
     tcase_add_test(tc,
                    test_the_effect_of_an_acl_filter__is_that_of_its_own_result);
+    tcase_add_test(tc,
+                   test_a_removed_member__is_risky_only_if_the_role_has_a_deny);
+    tcase_add_test(
+        tc, test_a_removed_deny_of_a_role__is_risky_if_it_can_have_members);
+    tcase_add_test(
+        tc, test_a_first_member__activates_the_acls_that_were_stored_before);
+    tcase_add_test(tc, test_a_new_member__can_become_a_super_user);
+    tcase_add_loop_test(tc, test_unread_roles__are_incomplete, 0, 2);
+    tcase_add_test(
+        tc, test_unread_super_users__are_incomplete_unless_they_are_hidden);
+    tcase_add_test(tc, test_a_client__is_affected_through_its_roles);
+    tcase_add_test(tc, test_a_super_user__is_affected_only_by_losing_that_role);
+    tcase_add_test(tc, test_the_effect_of_a_new_acl__is_that_of_its_own_result);
+    tcase_add_test(tc, test_a_default_in_hours__is_compared_in_milliseconds);
+    tcase_add_test(tc, test_a_shorter_retention__makes_the_share_groups_count);
+    tcase_add_test(tc,
+                   test_alter_configs__removes_the_settings_that_it_leaves_out);
+    tcase_add_test(tc, test_replicas_that_are_leaving__do_not_count);
+    tcase_add_test(tc, test_a_new_name__is_risky_if_the_acls_are_unread);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

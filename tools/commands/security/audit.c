@@ -17,8 +17,8 @@ const struct cli_option audit_options[] = {
     {0}};
 const char audit_more[] =
     "The cluster keeps the most recent changes to topics, configuration,\n"
-    "ACLs, users, quotas and brokers, and deletions of records, groups and\n"
-    "offsets. Passwords are not recorded.\n"
+    "ACLs, roles, users, quotas and brokers, and deletions of records, groups\n"
+    "and offsets. Passwords are not recorded.\n"
     "Example:\n"
     "  flotilla audit --since 1h\n";
 
@@ -62,7 +62,7 @@ static void print_events(const struct cli *cli, json_t *rows)
 int audit_run(struct cli *cli)
 {
     const struct describe_audit_request request = {
-        .since_ms = where_since(cli, "since", 0)};
+        .since_ms = where_since(cli, "since", 0), .name_roles = true};
     struct describe_audit_response response;
     int status;
     cli_output(cli);

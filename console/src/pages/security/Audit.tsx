@@ -31,6 +31,7 @@ const COLUMNS: Column<ResponseOf<"describe_audit">["events"][number] & { positio
 async function loadEvents(hours: number) {
   const { events } = await admin("describe_audit", {
     since_ms: String(hours ? Date.now() - hours * 3_600_000 : 0),
+    name_roles: true,
   });
   return events.map((event, position) => ({ ...event, position }));
 }
