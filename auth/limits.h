@@ -15,6 +15,9 @@
  * again, after a failure or when a token names an unknown key. */
 #define LIMIT_HTTPS_MS 10000
 #define LIMIT_HTTPS_AGAIN_MS 10000
+/* The longest that a login waits for a key set with its token's key. It covers
+ * LIMIT_HTTPS_AGAIN_MS, and a slow fetch. */
+#define LIMIT_KEY_WAIT_MS 15000
 
 /* The size of a URL of the console's identity provider, and of console.url. */
 #define LIMIT_OIDC_URL 1024

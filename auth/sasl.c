@@ -251,13 +251,15 @@ static enum sasl_state token_step(struct sasl *s, const char *message,
     if (!oauthbearer_read(message, size, &shown)) {
         return SASL_REFUSED;
     }
-    struct jws_keys *keys = jws_slot_take(s->rules->keys);
+    struct jws_keys *keys = jws_wait_take(&s->key_wait, s->rules->keys);
     bool right = jwt_check(&s->rules->tokens, keys, shown.token, shown.n_token,
                            world->wall_ms, &token, &s->refusal, &missed);
     jws_keys_free(keys);
-    if (missed) {
-        jws_slot_miss(s->rules->keys);
+    if (missed &&
+        jws_wait_missed(&s->key_wait, s->rules->keys, world->now_ms)) {
+        return SASL_AWAITS_KEY;
     }
+    s->key_wait = (struct jws_wait){0};
     if (!right) {
         buffer_append(out, OAUTHBEARER_REFUSED, strlen(OAUTHBEARER_REFUSED));
         return SASL_GOES_ON;
@@ -271,6 +273,12 @@ static enum sasl_state token_step(struct sasl *s, const char *message,
                      : "the authorization id that the client sent does not "
                        "match the token's subject";
     return s->refusal == NULL ? SASL_DONE : SASL_REFUSED;
+}
+
+bool sasl_key_wait_is_over(const struct sasl *s, uint64_t now_ms)
+{
+    ASSERT(s->key_wait.needed != 0);
+    return jws_wait_is_over(&s->key_wait, s->rules->keys, now_ms);
 }
 
 bool sasl_lacks_keys(const struct sasl *s)
@@ -510,6 +518,9 @@ static void start_session(struct sasl *s, const struct sasl_world *world)
 static enum sasl_state finish_step(struct sasl *s, enum sasl_state state,
                                    const struct sasl_world *world)
 {
+    if (state == SASL_AWAITS_KEY) {
+        return state;
+    }
     s->state = state;
     if (s->state == SASL_DONE && s->again && strcmp(s->user, s->before) != 0) {
         s->state = SASL_REFUSED;

@@ -42,6 +42,9 @@ enum sasl_state {
     SASL_WORKS,   /* the caller must pass the message to sasl_work */
     SASL_DONE,    /* authenticated; may reauthenticate (KIP-368) */
     SASL_REFUSED,
+    /* Only a result of sasl_step, which has not consumed the message. Repeat
+     * the step once sasl_key_wait_is_over. */
+    SASL_AWAITS_KEY,
 };
 struct sasl {
     const struct sasl_rules *rules;
@@ -55,6 +58,7 @@ struct sasl {
     const char *refusal;            /* the reason for a rejection, or NULL */
     bool by_token;                  /* authenticated with a delegation token */
     int64_t expires_ms;             /* token expiry, wall clock; 0: never */
+    struct jws_wait key_wait;
     /* Session expiry and reauthentication. */
     uint64_t lifetime_ms; /* 0: unlimited */
     uint64_t ends_ms;     /* monotonic */
@@ -90,6 +94,8 @@ void sasl_choose_password(struct sasl *s);
 /* Whether the client chose OAUTHBEARER before the listener has loaded the keys
  * that verify tokens. */
 bool sasl_lacks_keys(const struct sasl *s);
+/* Poll this every JWS_WAIT_POLL_MS after SASL_AWAITS_KEY. */
+bool sasl_key_wait_is_over(const struct sasl *s, uint64_t now_ms);
 
 /* Whether the next message has no Kafka request header. */
 static inline bool sasl_is_raw(const struct sasl *s)

@@ -397,6 +397,9 @@ static void poll_done(struct env_work *work)
                       "in use: %s listener=%s",
                       set->why, set->listener);
         }
+        if (set->looked) {
+            jws_slot_load_ended(set->slot);
+        }
     }
     env_timer_start(&all->timer, came ? 0 : LOOK_MS);
     notify_if_all_tried(all);
@@ -410,6 +413,9 @@ static void on_fetched(struct https_get *get, const void *data, size_t size,
     struct jwks *all = set->all;
     set->getting = false;
     all->n_getting--;
+    if (data == NULL) {
+        jws_slot_load_ended(set->slot);
+    }
     if (all->stopped) {
         continue_close(all);
     } else if (data != NULL) {
@@ -452,6 +458,7 @@ static void on_discovered(struct https_get *get, const void *data, size_t size,
     }
     set->getting = false;
     set->undiscovered = true;
+    jws_slot_load_ended(set->slot);
     all->n_getting--;
     if (all->stopped) {
         continue_close(all);
@@ -489,6 +496,7 @@ static void fetch(struct jwks *all)
         if (is_due(set, now)) {
             set->asked_ms = now == 0 ? 1 : now;
             set->getting = true;
+            jws_slot_load_began(set->slot);
             all->n_getting++;
             set->get = (struct https_get){
                 .cb = on_fetched, .arg = set, .env = all->env};
@@ -512,6 +520,9 @@ static void poll_begin(struct env_timer *timer)
         set->data = set->came;
         set->size = set->n_came;
         set->came = NULL;
+        if (set->file != NULL) {
+            jws_slot_load_began(set->slot);
+        }
     }
     all->under_way = true;
     all->work =

@@ -333,6 +333,7 @@ struct jws_slot {
     CRYPTO_RWLOCK *lock;
     struct jws_keys *keys;
     _Atomic bool missed;
+    _Atomic uint64_t loads_begun, loads_ended;
 };
 
 struct jws_slot *jws_slot_new(void)
@@ -378,4 +379,39 @@ void jws_slot_miss(struct jws_slot *slot)
 bool jws_slot_missed(struct jws_slot *slot)
 {
     return atomic_exchange(&slot->missed, false);
+}
+
+void jws_slot_load_began(struct jws_slot *slot)
+{
+    slot->loads_begun++;
+    ASSERT(slot->loads_begun == slot->loads_ended + 1);
+}
+
+void jws_slot_load_ended(struct jws_slot *slot)
+{
+    slot->loads_ended++;
+    ASSERT(slot->loads_ended == slot->loads_begun);
+}
+
+struct jws_keys *jws_wait_take(struct jws_wait *wait, struct jws_slot *slot)
+{
+    wait->seen = slot->loads_ended;
+    return jws_slot_take(slot);
+}
+
+bool jws_wait_missed(struct jws_wait *wait, struct jws_slot *slot,
+                     uint64_t now_ms)
+{
+    if (wait->needed == 0) {
+        wait->needed = slot->loads_begun + 1;
+        wait->deadline_ms = now_ms + LIMIT_KEY_WAIT_MS;
+        jws_slot_miss(slot);
+    }
+    return wait->seen < wait->needed && now_ms < wait->deadline_ms;
+}
+
+bool jws_wait_is_over(const struct jws_wait *wait, struct jws_slot *slot,
+                      uint64_t now_ms)
+{
+    return slot->loads_ended != wait->seen || now_ms >= wait->deadline_ms;
 }

@@ -6,6 +6,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 /* A key set. Immutable and thread-safe. */
 struct jws_keys;
@@ -42,5 +43,27 @@ struct jws_keys *jws_slot_take(struct jws_slot *slot);
  * reads and clears that flag. */
 void jws_slot_miss(struct jws_slot *slot);
 bool jws_slot_missed(struct jws_slot *slot);
+/* The loader reports each attempt to load the keys, one at a time. An attempt
+ * that finds new keys ends after jws_slot_put. */
+void jws_slot_load_began(struct jws_slot *slot);
+void jws_slot_load_ended(struct jws_slot *slot);
+
+/* A provider may sign with a new key as soon as it publishes it. So a token
+ * with an unknown key is rejected only after a load that began after the token
+ * arrived. All zero is a login that has not waited yet. */
+struct jws_wait {
+    uint64_t seen;   /* loads that had ended before the last check */
+    uint64_t needed; /* loads that must have ended before a rejection */
+    uint64_t deadline_ms;
+};
+#define JWS_WAIT_POLL_MS 50
+/* As jws_slot_take, for a check that jws_wait_missed may follow. */
+struct jws_keys *jws_wait_take(struct jws_wait *wait, struct jws_slot *slot);
+/* Call when the token names an unknown key. True: do not reject it yet, and
+ * check it again once jws_wait_is_over. */
+bool jws_wait_missed(struct jws_wait *wait, struct jws_slot *slot,
+                     uint64_t now_ms);
+bool jws_wait_is_over(const struct jws_wait *wait, struct jws_slot *slot,
+                      uint64_t now_ms);
 
 #endif

@@ -20,7 +20,7 @@ static const char wrong_password[] = "Invalid username or password.";
  * as on a Kafka listener. */
 struct login_attempt {
     struct sasl sasl;
-    struct wire_str password;
+    struct wire_str password, token;
     const struct oidc_session *session;
     rest_step next;
     const char *why; /* why the login failed */
@@ -215,12 +215,44 @@ static void by_basic(struct rest_call *call, struct http_text encoded,
 }
 
 /* ---- tokens -------------------------------------------------------------- */
+static void await_key(struct rest_call *call);
+
+static void check_token(struct rest_call *call)
+{
+    struct login_attempt *a = call_of(call)->login;
+    const struct wire_str parts[] = {WIRE_STR("n,,\001auth=Bearer "), a->token,
+                                     WIRE_STR("\001\001")};
+    enum sasl_state state =
+        http_text_is_token((struct http_text){a->token.p, (size_t)a->token.n})
+            ? step(call, parts, WIRE_STR(""))
+            : SASL_REFUSED;
+    if (state == SASL_AWAITS_KEY) {
+        rest_after(call, JWS_WAIT_POLL_MS, await_key);
+    } else if (state != SASL_DONE) {
+        deny(call,
+             "The token is invalid or has expired. The broker's log has the "
+             "reason.");
+    } else {
+        call_of(call)->identity.expires_ms = a->sasl.expires_ms;
+        admit(call, a->sasl.user, REST_BY_TOKEN);
+    }
+}
+
+static void await_key(struct rest_call *call)
+{
+    if (sasl_key_wait_is_over(&call_of(call)->login->sasl,
+                              env_now_ms(call->shard->env))) {
+        check_token(call);
+    } else {
+        rest_after(call, JWS_WAIT_POLL_MS, await_key);
+    }
+}
+
 void rest_authenticate_token(struct rest_call *call, struct wire_str token,
                              rest_step next)
 {
     struct login_attempt *a = attempt_new(call, next);
-    const struct wire_str parts[] = {WIRE_STR("n,,\001auth=Bearer "), token,
-                                     WIRE_STR("\001\001")};
+    a->token = token;
     if (rules_of(call) == NULL ||
         !sasl_choose(&a->sasl, TOKENS, strlen(TOKENS))) {
         deny(call,
@@ -229,15 +261,8 @@ void rest_authenticate_token(struct rest_call *call, struct wire_str token,
     } else if (sasl_lacks_keys(&a->sasl)) {
         rest_fail(call, HTTP_UNAVAILABLE,
                   "The broker has not loaded its OAuth keys yet. Try again.");
-    } else if (!http_text_is_token(
-                   (struct http_text){token.p, (size_t)token.n}) ||
-               step(call, parts, WIRE_STR("")) != SASL_DONE) {
-        deny(call,
-             "The token is invalid or has expired. The broker's log has the "
-             "reason.");
     } else {
-        call_of(call)->identity.expires_ms = a->sasl.expires_ms;
-        admit(call, a->sasl.user, REST_BY_TOKEN);
+        check_token(call);
     }
 }
 

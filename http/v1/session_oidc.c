@@ -22,9 +22,6 @@
  * own. */
 #define LOGIN_COOKIE "flotilla_login_"
 #define HOME_PAGE "#/"
-#define KEYS_POLL_MS 250
-/* A fetch of the keys may have to wait for its turn, and may then time out. */
-#define KEYS_WAIT_MS (LIMIT_HTTPS_AGAIN_MS + LIMIT_HTTPS_MS / 2)
 
 /* The values of ?login_error=, which console/src/app/Login.tsx explains. */
 #define FAILED_STATE "state"
@@ -48,7 +45,7 @@ struct flow {
     /* The token request, and its results. */
     struct https_get get;
     struct wire_str response;
-    uint64_t keys_deadline_ms;
+    struct jws_wait key_wait;
     struct oidc_id_token token;
     enum oidc_verdict verdict;
     struct oidc_person person;
@@ -254,7 +251,7 @@ static void check_token(struct rest_call *call)
                                           &call->arena);
     }
     if (f->token.text != NULL) {
-        struct jws_keys *keys = jws_slot_take(f->provider->keys);
+        struct jws_keys *keys = jws_wait_take(&f->key_wait, f->provider->keys);
         f->verdict = oidc_id_token_check(f->settings, keys, &f->token,
                                          &f->person, &f->why, &call->arena);
         jws_keys_free(keys);
@@ -263,16 +260,26 @@ static void check_token(struct rest_call *call)
 
 static void begin_check(struct rest_call *call);
 
+static void await_key(struct rest_call *call)
+{
+    const struct flow *f = call->state;
+    bool over = jws_wait_is_over(&f->key_wait, f->provider->keys,
+                                 env_now_ms(call->shard->env));
+    rest_after(call, over ? 0 : JWS_WAIT_POLL_MS,
+               over ? begin_check : await_key);
+}
+
 static void token_checked(struct rest_call *call)
 {
     struct flow *f = call->state;
     /* A provider that rotates its key need not change the key's id. */
-    if (f->verdict == OIDC_UNKNOWN_KEY || f->verdict == OIDC_BAD_SIGNATURE) {
+    if (f->verdict == OIDC_BAD_SIGNATURE) {
         jws_slot_miss(f->provider->keys);
     }
     if (f->verdict == OIDC_UNKNOWN_KEY &&
-        env_now_ms(call->shard->env) < f->keys_deadline_ms) {
-        rest_after(call, KEYS_POLL_MS, begin_check);
+        jws_wait_missed(&f->key_wait, f->provider->keys,
+                        env_now_ms(call->shard->env))) {
+        await_key(call);
     } else if (f->why != NULL) {
         fail(f, f->get.status >= 500 ? FAILED_UNAVAILABLE : FAILED_REJECTED,
              f->why);
@@ -314,7 +321,6 @@ static void on_token_response(struct https_get *get, const void *data,
     }
     f->response = (struct wire_str){
         size > 0 ? arena_copy(&call->arena, data, size) : "", (int32_t)size};
-    f->keys_deadline_ms = env_now_ms(call->shard->env) + KEYS_WAIT_MS;
     begin_check(call);
 }
 

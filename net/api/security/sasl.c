@@ -328,14 +328,63 @@ static void work_later(struct request *rq, const void *message, size_t size)
     }
 }
 
+/* ---- a token with an unknown key ----------------------------------------- */
+struct key_wait {
+    struct request *rq;
+    struct env_timer timer;
+    const void *message;
+    size_t size;
+};
+
+static void step(struct request *rq, const void *message, size_t size);
+
+static void poll_keys(struct env_timer *timer)
+{
+    struct key_wait *w = timer->arg;
+    struct request *rq = w->rq;
+    if (rq->client_gone) {
+        request_in_pieces(rq, false);
+        request_close(rq, refused);
+    } else if (sasl_key_wait_is_over(rq->client->sasl, env_now_ms(rq->env))) {
+        request_in_pieces(rq, false);
+        step(rq, w->message, w->size);
+    } else {
+        env_timer_start(timer, JWS_WAIT_POLL_MS);
+    }
+}
+
+static void await_key(struct request *rq, const void *message, size_t size)
+{
+    struct key_wait *w = api_alloc(rq, 1, sizeof *w);
+    *w = (struct key_wait){.rq = rq, .message = message, .size = size};
+    request_in_pieces(rq, true); /* hold back the client's later requests */
+    env_timer_init(rq->env, &w->timer, poll_keys, w);
+    env_timer_start(&w->timer, JWS_WAIT_POLL_MS);
+}
+
 /* ---- all mechanisms ------------------------------------------------------ */
+static void step(struct request *rq, const void *message, size_t size)
+{
+    struct buffer said = {0};
+    struct sasl_world world = world_of(rq);
+    enum sasl_state state =
+        sasl_step(rq->client->sasl, message, size, &world, &said);
+    if (state == SASL_WORKS) {
+        work_later(rq, message, size);
+    } else if (state == SASL_AWAITS_KEY) {
+        await_key(rq, message, size);
+    } else {
+        respond(rq, state, &said);
+    }
+    buffer_free(&said);
+}
+
 void api_sasl_authenticate(struct request *rq)
 {
     struct sasl *sasl = rq->client->sasl;
     struct sasl_authenticate_request in = {
         .auth_bytes = {rq->body, (int32_t)rq->body_size}};
     struct sasl_authenticate_response out;
-    struct buffer said = {0};
     if (!rq->raw &&
         !request_decode(rq, &sasl_authenticate_request_message, &in)) {
         return;
@@ -355,14 +404,5 @@ void api_sasl_authenticate(struct request *rq)
         request_close(rq, "the listener has no OAuth keys yet");
         return;
     }
-    const void *message = in.auth_bytes.p;
-    size_t size = (size_t)in.auth_bytes.n;
-    struct sasl_world world = world_of(rq);
-    enum sasl_state state = sasl_step(sasl, message, size, &world, &said);
-    if (state == SASL_WORKS) {
-        work_later(rq, message, size);
-    } else {
-        respond(rq, state, &said);
-    }
-    buffer_free(&said);
+    step(rq, in.auth_bytes.p, (size_t)in.auth_bytes.n);
 }

@@ -5,10 +5,11 @@ import json
 import os
 import signal
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 import confluent_kafka as ck
 import pytest
-from gateway_wire import create, fetched
+from gateway_wire import Client, create, fetched
 from harness import ROOT, comes_to
 from jvm import java, run_java
 from members import TOLERATE_STALLS, Members
@@ -29,6 +30,7 @@ from roles_cluster import (
     matching,
     member,
 )
+from tokens import Issuer
 from wire_client import WireClient
 
 INVALID_REQUEST, UNSUPPORTED_VERSION, TOKEN_DENIED = 42, 35, 65
@@ -213,6 +215,24 @@ def test_only_an_administrator_adds_members(cluster):
     request = {"creations": [member("billing", "Role:audit")]}
     response = cluster.through_gateway(cluster.token("bob", "sre")).ask("create_acls", 3, request)
     assert response["results"][0]["error_code"] == INVALID_REQUEST
+
+
+def test_no_valid_token_is_rejected_when_the_provider_changes_its_key(cluster):
+    connected = cluster.direct(cluster.token("alice"), 1)
+    cluster.issuer = Issuer(cluster.data, "next", key_id="two")
+    token = cluster.token("alice")
+    leaving = Client(cluster, 3)
+    leaving.ask("sasl_handshake", 1, {"mechanism": "OAUTHBEARER"})
+    message = f"n,,\1auth=Bearer {token}\1\1".encode()
+    leaving.send("sasl_authenticate", 2, {"auth_bytes": message})
+    leaving.close()
+    cluster.issuer.publish(f"{cluster.data}/keys.json")
+    with ThreadPoolExecutor() as pool, cluster.http(token, node=2) as http:
+        listed = pool.submit(http.get, "/v1/topics")
+        assert connected.authenticate(token)["auth_bytes"] == b""
+        assert listed.result().status_code == 200
+    assert connected.writes("billing.eu")
+    assert cluster.through_gateway(token, 3).writes("billing.eu")
 
 
 # ---- upgrades

@@ -6,6 +6,7 @@
 #include "base/digest.h"
 #include "base/limits.h"
 #include "base/log/log.h"
+#include "auth/limits.h"
 #include "auth/oauth/https_get.h"
 #include "auth/oauth/jwks.h"
 #include "tests/sim/sim_env.h"
@@ -176,6 +177,62 @@ START_TEST(test_fetched)
 }
 END_TEST
 
+struct waiter {
+    struct jws_wait wait;
+    const struct jwt_key *key;
+    uint64_t arrives_ms, ended_ms;
+    bool accepted;
+};
+
+/* Runs logins as sasl.c does, until each has been accepted or rejected. */
+static void run_logins(struct waiter *all, int n)
+{
+    struct jws_slot *slot = jwks_of(jwks, "SASL_PLAINTEXT");
+    for (uint64_t now = 1; n > 0 && now < 60000; now += JWS_WAIT_POLL_MS) {
+        for (struct waiter *w = all; w < all + n; w++) {
+            if (w->ended_ms == 0 && now >= w->arrives_ms &&
+                jws_wait_is_over(&w->wait, slot, now)) {
+                jws_keys_free(jws_wait_take(&w->wait, slot));
+                w->accepted = accepts(w->key);
+                bool waits =
+                    !w->accepted && jws_wait_missed(&w->wait, slot, now);
+                w->ended_ms = waits ? 0 : now;
+            }
+        }
+        sim_run_for(sim, JWS_WAIT_POLL_MS * SIM_MS);
+    }
+}
+
+START_TEST(test_unknown_key__waits_for_one_fetch)
+{
+    struct jwt_key next = jwt_key_new("ES256", "two");
+    struct jwt_key unknown = jwt_key_new("ES256", "three");
+    struct waiter rotated[] = {{.key = &next},
+                               {.key = &next, .arrives_ms = 500},
+                               {.key = &unknown},
+                               {.key = &unknown, .arrives_ms = 3000}};
+    begin();
+    sim_run_for(sim, 12 * SIM_S);
+    publish(&next);
+    run_logins(rotated, 4);
+    for (int i = 0; i < 4; i++) {
+        ck_assert(rotated[i].accepted == (i < 2) && rotated[i].ended_ms > 0);
+        /* The last must wait for the pause between fetches. */
+        ck_assert_uint_lt(rotated[i].ended_ms, i < 3 ? 1500 : 13000);
+    }
+    for (size_t i = 0; i < sizeof failures / sizeof *failures; i++) {
+        struct waiter outage = {.key = &unknown};
+        answer = failures[i];
+        run_logins(&outage, 1);
+        ck_assert(!outage.accepted && outage.ended_ms > 0);
+        ck_assert_uint_le(outage.ended_ms, LIMIT_KEY_WAIT_MS + 100);
+    }
+    jwt_key_free(&next);
+    jwt_key_free(&unknown);
+    finish();
+}
+END_TEST
+
 /* A failing provider's responses leave the keys unchanged. */
 START_TEST(test_fetched__in_vain)
 {
@@ -251,6 +308,7 @@ int main(void)
     TCase *t = tcase_create("jwks");
     tcase_set_timeout(t, 60);
     tcase_add_test(t, test_fetched);
+    tcase_add_test(t, test_unknown_key__waits_for_one_fetch);
     tcase_add_test(t, test_fetched__in_vain);
     tcase_add_loop_test(t, test_fetched__trouble_is_told_once, 0, 2);
     tcase_add_test(t, test_urls);

@@ -589,6 +589,24 @@ START_TEST(test_login__by_token)
 }
 END_TEST
 
+/* Keycloak signs with a new key from the moment that it publishes it. */
+START_TEST(test_login__waits_for_a_new_key)
+{
+    struct jwt_key next = jwt_key_new("ES256", "next");
+    begin();
+    ck_assert_int_eq(choose("OAUTHBEARER", 1), KAFKA_NONE);
+    ck_assert_int_gt(show(&next, "alice", 600).auth_bytes.n, 0);
+    leave();
+    connect_client();
+    ck_assert_int_eq(choose("OAUTHBEARER", 1), KAFKA_NONE);
+    sim_node_call(unit.node, 0, call_publish, &next);
+    ck_assert_int_eq(show(&next, "alice", 600).auth_bytes.n, 0);
+    ck_assert(is_in());
+    jwt_key_free(&next);
+    finish();
+}
+END_TEST
+
 /* A client must reauthenticate before its token expires, or is no longer
  * served. */
 START_TEST(test_login__ends_with_its_token)
@@ -836,6 +854,7 @@ int main(void)
     tcase_add_test(t, test_delegation);
     tcase_add_test(t, test_delegation__ends_with_its_key);
     tcase_add_test(t, test_login__by_token);
+    tcase_add_test(t, test_login__waits_for_a_new_key);
     tcase_add_test(t, test_login__ends_with_its_token);
     tcase_add_test(t, test_login__has_to_come_again);
     tcase_add_test(t, test_login__comes_before_anything_else);
