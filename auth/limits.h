@@ -33,5 +33,9 @@
  * LIMIT_HTTPS_MS, this bounds the requests in flight to 100. */
 #define LIMIT_OIDC_BURST 50
 #define LIMIT_OIDC_INTERVAL_MS 200
+/* The same for the checks that the provider is up, when a login begins. At most
+ * 15 are in flight. */
+#define LIMIT_OIDC_CHECK_BURST 10
+#define LIMIT_OIDC_CHECK_INTERVAL_MS 2000
 
 #endif

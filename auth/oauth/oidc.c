@@ -143,11 +143,12 @@ const char *oidc_authorization_url(const struct oidc_settings *s,
     return arena_printf(
         arena,
         "%s%cresponse_type=code&client_id=%s&redirect_uri=%s&scope=%s&state=%s"
-        "&nonce=%s&code_challenge=%s&code_challenge_method=S256",
+        "&nonce=%s&code_challenge=%s&code_challenge_method=S256%s",
         endpoints->authorization,
         strchr(endpoints->authorization, '?') != NULL ? '&' : '?',
         escape(arena, s->client_id), redirect_uri(s, arena), scope_of(s, arena),
-        login->state, login->nonce, challenge);
+        login->state, login->nonce, challenge,
+        login->reauthenticate ? "&prompt=login" : "");
 }
 
 const char *oidc_callback_check(const struct oidc_settings *s,

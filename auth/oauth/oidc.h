@@ -34,6 +34,8 @@ struct oidc_login {
     char nonce[BASE64_SIZE(OIDC_SECRET_SIZE)];
     char verifier[BASE64_SIZE(OIDC_SECRET_SIZE)];
     const char *return_to; /* oidc_is_console_page accepts it */
+    /* Asks the provider to ignore its own session. Not in the cookie. */
+    bool reauthenticate;
 };
 /* Whether `page` is a URL fragment such as "#/topics". Appended to console.url,
  * a fragment cannot lead to another site or route. */

@@ -155,6 +155,13 @@ void oidc_session_init(struct oidc_session *session,
     ASSERT(next_kept == NULL);
 }
 
+bool oidc_session_had_groups(const struct oidc_session *session)
+{
+    static const uint8_t none[OIDC_FILTER_SIZE];
+    return session->person.groups.size > 0 ||
+           memcmp(session->dropped, none, sizeof none) != 0;
+}
+
 uint64_t oidc_session_group_digest(const struct oidc_session *session,
                                    const char *group)
 {

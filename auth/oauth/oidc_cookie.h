@@ -44,6 +44,8 @@ struct oidc_session {
  * `digest` and `expires_ms`. */
 void oidc_session_init(struct oidc_session *session,
                        const struct oidc_person *person, struct name_list kept);
+/* Whether the ID token had any group, kept or dropped. */
+bool oidc_session_had_groups(const struct oidc_session *session);
 /* Returns 0 if the session has certainly not dropped this group. */
 uint64_t oidc_session_group_digest(const struct oidc_session *session,
                                    const char *group);

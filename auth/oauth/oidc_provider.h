@@ -14,7 +14,8 @@ struct oidc_provider {
     /* Only for shard 0. */
     struct oidc_endpoints endpoints; /* empty until the first discovery */
     uint64_t refilled_ms; /* when a whole burst of requests is allowed again */
-    uint32_t logged;      /* CRC of the last failure in the log; 0: none */
+    uint64_t checks_refilled_ms; /* the same, for checks */
+    uint32_t logged; /* CRC of the last failure in the log; 0: none */
 };
 
 /* Takes the result of fetching the discovery document, as https_get reports it.
@@ -24,5 +25,7 @@ bool oidc_provider_discovered(struct oidc_provider *p, const void *data,
 /* Whether the broker may send a token request now. Anyone can cause one, so
  * their rate is limited. `now_ms` is monotonic. */
 bool oidc_provider_admit(struct oidc_provider *p, uint64_t now_ms);
+/* The same for a check that the provider is up, which has its own limit. */
+bool oidc_provider_admit_check(struct oidc_provider *p, uint64_t now_ms);
 
 #endif

@@ -486,7 +486,7 @@ paths:
     post:
       operationId: beginSingleSignOn
       summary: Begin a login with OpenID Connect
-      description: Sets a login cookie. Status 404 means that single sign-on is not configured.
+      description: Sets a login cookie. Status 404 means that single sign-on is not configured, and 503 that the provider is unavailable.
       security: []
       requestBody:
         required: true
@@ -500,6 +500,9 @@ paths:
                   type: [string, "null"]
                   pattern: "^#/[!-~]*$"
                   maxLength: 1024
+                reauthenticate:
+                  description: Asks the provider to authenticate the person even if it has a session (prompt=login).
+                  type: boolean
       responses:
         "200":
           description: The identity provider's URL, for the browser to open.
@@ -573,6 +576,7 @@ components:
               display_name: {type: [string, "null"], description: The person's name at the identity provider.}
               roles: {type: array, items: {type: string}}
               oidc_enabled: {type: boolean, description: Single sign-on is configured.}
+              oidc_groups_missing: {type: boolean, description: The session is from an ID token without any groups.}
               oidc_session_ended:
                 type: boolean
                 description: The cookie is from single sign-on, and the login must be repeated.

@@ -33,6 +33,9 @@ static void describe(struct rest_call *call)
     json_out_bool(o, "oidc_enabled", rest_oidc_settings(call) != NULL);
     json_out_bool(o, "oidc_session_ended",
                   call->user == NULL && session != NULL);
+    json_out_bool(o, "oidc_groups_missing",
+                  call->user != NULL && session != NULL &&
+                      !oidc_session_had_groups(session));
     json_out_array(o, "roles");
     if (call->user != NULL) {
         struct name_list roles = rest_roles(call);

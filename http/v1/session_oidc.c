@@ -16,6 +16,7 @@
 #include "http/call/controller.h"
 #include "http/v1/v1.h"
 #include "metadata/image/image.h"
+#include "metadata/security/roles.h"
 #include "net/front.h"
 
 /* The cookie's name ends with the start of the state, so that each tab has its
@@ -35,14 +36,15 @@ struct flow {
     struct oidc_provider *provider;
     const struct oidc_settings *settings;
     struct oidc_key key;
+    bool begins; /* false in the callback */
     struct oidc_login login;
     struct oidc_callback callback;
     /* The visit to shard 0, and its results. */
     struct shard_task task;
     rest_step after_task;
     struct oidc_endpoints endpoints;
-    bool admitted;
-    /* The token request, and its results. */
+    bool admitted; /* the rate limit allows a request to the provider */
+    /* That request, and the results of a token request. */
     struct https_get get;
     struct wire_str response;
     struct jws_wait key_wait;
@@ -70,13 +72,24 @@ static struct flow *flow_new(struct rest_call *call)
     return f;
 }
 
-/* ---- the provider's endpoints, from shard 0 ------------------------------ */
+/* ---- the provider's endpoints, from shard 0, and requests to them -------- */
+static bool has_endpoints(const struct flow *f)
+{
+    return f->endpoints.token[0] != '\0';
+}
+
 static void on_first_shard(struct shard_task *task)
 {
     struct flow *f = task->arg;
+    uint64_t now_ms = env_now_ms(task->to->env);
     f->endpoints = f->provider->endpoints;
-    f->admitted = f->callback.code != NULL &&
-                  oidc_provider_admit(f->provider, env_now_ms(task->to->env));
+    if (f->begins) {
+        f->admitted =
+            has_endpoints(f) && oidc_provider_admit_check(f->provider, now_ms);
+    } else {
+        f->admitted = f->callback.code != NULL &&
+                      oidc_provider_admit(f->provider, now_ms);
+    }
     shard_task_end(task);
 }
 
@@ -103,9 +116,26 @@ static void load_endpoints(struct flow *f, rest_step next)
                      broker_shard(call->shard->broker, 0));
 }
 
-static bool has_endpoints(const struct flow *f)
+static void cancel_request(struct rest_call *call)
 {
-    return f->endpoints.token[0] != '\0';
+    https_get_stop(&((struct flow *)call->state)->get);
+}
+
+/* Sends f->get, whose callback must begin with request_ended. */
+static void request_begin(struct flow *f, const char *url, size_t limit)
+{
+    f->get.arg = f;
+    f->get.env = f->call->shard->env;
+    rest_hold(f->call);
+    call_of(f->call)->cancel = cancel_request;
+    https_get_begin(&f->get, f->provider->context, url, limit);
+}
+
+/* Returns false if the call has ended too. */
+static bool request_ended(struct flow *f)
+{
+    call_of(f->call)->cancel = NULL;
+    return rest_release(f->call);
 }
 
 /* ---- login cookies ------------------------------------------------------- */
@@ -155,14 +185,19 @@ static void remove_oldest_login(struct flow *f)
 }
 
 /* ---- the start ----------------------------------------------------------- */
+static void fail_unavailable(struct rest_call *call)
+{
+    rest_fail(call, HTTP_UNAVAILABLE,
+              "The identity provider is unavailable. The broker's log has "
+              "the reason.");
+}
+
 static void respond_with_url(struct rest_call *call)
 {
     struct flow *f = call->state;
     uint8_t random[OIDC_SECRET_SIZE];
     if (!has_endpoints(f) || !rest_oidc_key(call, &f->key)) {
-        rest_fail(call, HTTP_UNAVAILABLE,
-                  "The identity provider is unavailable. The broker's log has "
-                  "the reason.");
+        fail_unavailable(call);
         return;
     }
     digest_random(random, sizeof random);
@@ -178,9 +213,43 @@ static void respond_with_url(struct rest_call *call)
     rest_respond_ok(call);
 }
 
+static void on_checked(struct https_get *get, const void *data, size_t size,
+                       const char *why)
+{
+    struct flow *f = get->arg;
+    struct rest_call *call = f->call;
+    (void)size;
+    if (!request_ended(f)) {
+        return;
+    }
+    if (data == NULL) {
+        rest_log_failed_login(
+            call,
+            arena_printf(&call->arena,
+                         "the identity provider is unavailable: %s", why));
+        fail_unavailable(call);
+    } else {
+        respond_with_url(call);
+    }
+}
+
+/* A browser that is sent to a provider that is down shows only its own error
+ * page. Above the rate limit, the login begins without this check. */
+static void check_provider(struct rest_call *call)
+{
+    struct flow *f = call->state;
+    if (f->admitted) {
+        f->get = (struct https_get){.cb = on_checked};
+        request_begin(f, oidc_discovery_url(f->settings, &call->arena),
+                      LIMIT_OIDC_DISCOVERY);
+    } else {
+        respond_with_url(call);
+    }
+}
+
 static void secret_exists(struct rest_call *call)
 {
-    load_endpoints(call->state, respond_with_url);
+    load_endpoints(call->state, check_provider);
 }
 
 /* A page elsewhere would get a cookie that the callback never receives. */
@@ -198,9 +267,12 @@ void v1_oidc_begin(struct rest_call *call)
     struct flow *f = flow_new(call);
     struct wire_str page = WIRE_STR(HOME_PAGE);
     if (f == NULL ||
-        !rest_field_str(call, call->json, "return_to", REST_OPTIONAL, &page)) {
+        !rest_field_str(call, call->json, "return_to", REST_OPTIONAL, &page) ||
+        !rest_field_bool(call, call->json, "reauthenticate",
+                         &f->login.reauthenticate)) {
         return;
     }
+    f->begins = true;
     f->login.return_to = arena_printf(&call->arena, "%.*s", page.n, page.p);
     if (!oidc_is_console_page(f->login.return_to)) {
         rest_fail(call, HTTP_BAD_REQUEST,
@@ -258,6 +330,30 @@ static void check_token(struct rest_call *call)
     }
 }
 
+static void log_login(struct flow *f)
+{
+    struct rest_call *call = f->call;
+    struct name_list groups = f->person.groups;
+    struct name_list roles =
+        roles_resolve(image_acls(call->shard->image),
+                      wire_str_of(f->person.user), groups, &call->arena);
+    const char *names = "";
+    int n_groups = 0;
+    for (const char *g = NULL; (g = name_list_next(groups, g)) != NULL;) {
+        n_groups++;
+    }
+    for (const char *r = NULL; strlen(names) < LOG_VALUE_MAX &&
+                               (r = name_list_next(roles, r)) != NULL;) {
+        names = arena_printf(&call->arena, "%s%s%s", names,
+                             names[0] != '\0' ? "," : "", r);
+    }
+    log_info(
+        "http",
+        "logged in with single sign-on user=%s client=%s groups=%d roles=%s",
+        LOG_VALUE(f->person.user), call_of(call)->identity.host, n_groups,
+        LOG_VALUE(names));
+}
+
 static void begin_check(struct rest_call *call);
 
 static void await_key(struct rest_call *call)
@@ -290,8 +386,7 @@ static void token_checked(struct rest_call *call)
                           "session cookie",
                           f->person.user));
     } else {
-        log_info("http", "logged in with single sign-on user=%s client=%s",
-                 LOG_VALUE(f->person.user), call_of(call)->identity.host);
+        log_login(f);
         redirect_to_console(f, "");
     }
 }
@@ -309,8 +404,7 @@ static void on_token_response(struct https_get *get, const void *data,
 {
     struct flow *f = get->arg;
     struct rest_call *call = f->call;
-    call_of(call)->cancel = NULL;
-    if (!rest_release(call)) {
+    if (!request_ended(f)) {
         return;
     }
     if (data == NULL) {
@@ -324,25 +418,15 @@ static void on_token_response(struct https_get *get, const void *data,
     begin_check(call);
 }
 
-static void cancel_token_request(struct rest_call *call)
-{
-    https_get_stop(&((struct flow *)call->state)->get);
-}
-
 static void request_token(struct flow *f)
 {
     struct rest_call *call = f->call;
     struct oidc_token_request r = oidc_token_request(
         f->settings, &f->login, f->callback.code, &call->arena);
     f->get = (struct https_get){.cb = on_token_response,
-                                .arg = f,
                                 .authorization = r.authorization,
-                                .form = r.form,
-                                .env = call->shard->env};
-    rest_hold(call);
-    call_of(call)->cancel = cancel_token_request;
-    https_get_begin(&f->get, f->provider->context, f->endpoints.token,
-                    LIMIT_OIDC_RESPONSE);
+                                .form = r.form};
+    request_begin(f, f->endpoints.token, LIMIT_OIDC_RESPONSE);
 }
 
 static void check_callback(struct rest_call *call)

@@ -10,6 +10,8 @@ export interface Session {
   display_name?: string | null;
   roles?: string[];
   oidc_enabled?: boolean;
+  /** The ID token had no groups at all. */
+  oidc_groups_missing?: boolean;
   /** The cookie is from single sign-on, and the login must be repeated. */
   oidc_session_ended?: boolean;
 }
@@ -23,8 +25,10 @@ interface Settings {
 export const loadSession = () => request<Session>("GET", ["session"]);
 export const logIn = (body: { username: string; password: string } | { token: string }) =>
   request("POST", ["session"], { body });
-export const beginSingleSignOn = (page?: string) =>
-  request<{ url: string }>("POST", ["session", "oidc"], { body: { return_to: page } });
+export const beginSingleSignOn = (page: string | undefined, reauthenticate: boolean) =>
+  request<{ url: string }>("POST", ["session", "oidc"], {
+    body: { return_to: page, reauthenticate },
+  });
 export const logOut = () => request("DELETE", ["session"]);
 export const loadSettings = () => request<Settings>("GET", ["console"]);
 

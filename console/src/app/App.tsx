@@ -6,10 +6,12 @@ import { LOGGED_OUT } from "../api/http";
 import { loadSession, type Session } from "../api/session";
 import { useQuery } from "../lib/query";
 import { useRoute } from "../lib/router";
-import { DialogHost, openDialog } from "../ui/Dialog";
+import { DialogHost, DialogNotice, openDialog } from "../ui/Dialog";
 import { Empty, Failure, Loaded } from "../ui/status";
 import { Login } from "./Login";
+import { forgetLogout } from "./logout";
 import { Palette } from "./Palette";
+import { hasUnsavedInput, SessionEnded, useLoginInOtherTab } from "./SessionEnded";
 import { Sidebar } from "./Sidebar";
 import { SECTIONS } from "./sections";
 import { takeFailure } from "./singleSignOn";
@@ -40,8 +42,18 @@ function CurrentPage({ path: [first, name, tab] }: { path: string[] }) {
   return name && section.Detail ? <section.Detail name={name} tab={tab} /> : <section.Index />;
 }
 
-function Shell({ session }: { session: Session }) {
+function Shell({ session, expire }: { session: Session; expire: () => void }) {
   const { path } = useRoute();
+  const [ended, setEnded] = useState(false);
+  useLoginInOtherTab(ended, session.user, () => setEnded(false));
+  useLayoutEffect(() => {
+    if (session.method === "oidc") forgetLogout();
+    // Polling repeats the event, so the page expires soon after its dialog is closed.
+    const onLoggedOut = () => (hasUnsavedInput() ? setEnded(true) : expire());
+    addEventListener(LOGGED_OUT, onLoggedOut);
+    return () => removeEventListener(LOGGED_OUT, onLoggedOut);
+  }, []);
+  const notice = ended && <SessionEnded />;
   useLayoutEffect(() => {
     addEventListener("keydown", onShortcut);
     return () => removeEventListener("keydown", onShortcut);
@@ -54,10 +66,13 @@ function Shell({ session }: { session: Session }) {
       <div class="shell">
         <Sidebar session={session} current={path[0]} />
         <main tabIndex={-1}>
+          {notice}
           <CurrentPage key={path.slice(0, 2).join("/")} path={path} />
         </main>
       </div>
-      <DialogHost />
+      <DialogNotice.Provider value={notice}>
+        <DialogHost />
+      </DialogNotice.Provider>
     </>
   );
 }
@@ -66,14 +81,13 @@ export function App() {
   const [failure] = useState(takeFailure);
   const [expired, setExpired] = useState(false);
   const query = useQuery(["session", expired], loadSession, 0);
-  useLayoutEffect(() => addEventListener(LOGGED_OUT, () => setExpired(true)), []);
   return (
     <Loaded query={query}>
       {(session) =>
         session.user === null || expired ? (
           <Login session={session} expired={expired} failure={expired ? undefined : failure} />
         ) : (
-          <Shell session={session} />
+          <Shell session={session} expire={() => setExpired(true)} />
         )
       }
     </Loaded>

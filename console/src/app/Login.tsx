@@ -49,7 +49,13 @@ export function Login({
         )}
         {session.oidc_enabled && (
           <>
-            {redirectError && <Notice tone="bad">{redirectError}</Notice>}
+            {redirectError && (
+              <Notice tone="bad">
+                {redirectError}
+                {methods.includes("password") &&
+                  " If you have a password, you can log in with it below."}
+              </Notice>
+            )}
             <Button kind="primary" onClick={() => redirect(singleSignOn)}>
               Log in with single sign-on
             </Button>

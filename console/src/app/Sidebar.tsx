@@ -1,19 +1,21 @@
 import { Fragment } from "preact";
-import { loadSettings, logOut, type Session } from "../api/session";
+import { loadSettings, type Session } from "../api/session";
 import { useQuery } from "../lib/query";
 import { link } from "../lib/router";
 import { useHealth } from "../model/health";
 import { useHistory } from "../model/traffic";
+import { CopyButton } from "../ui/CopyButton";
 import { Button } from "../ui/controls";
 import { openDialog, useSubmit } from "../ui/Dialog";
 import { Icon } from "../ui/Icon";
 import { Badge, Notice } from "../ui/status";
+import { logOutAllTabs } from "./logout";
 import { Palette } from "./Palette";
 import { SECTIONS } from "./sections";
 import { toggleTheme } from "./theme";
 
 function Account({ session: { user, method, display_name, roles } }: { session: Session }) {
-  const { error, submit } = useSubmit(() => logOut().then(() => location.reload()));
+  const { error, submit } = useSubmit(logOutAllTabs);
   return (
     <>
       {error && (
@@ -28,6 +30,7 @@ function Account({ session: { user, method, display_name, roles } }: { session: 
             {method === "none" ? "No authentication" : display_name ? user : "Logged in"}
           </small>
         </div>
+        {method === "oidc" && user && <CopyButton what="user name" text={user} />}
         <Button kind="quiet" icon="theme" label="Switch theme" onClick={toggleTheme} />
         {(method === "password" || method === "token" || method === "oidc") && (
           <Button kind="quiet" icon="logout" label="Log out" />

@@ -1,6 +1,7 @@
 // The page's part of a login with OpenID Connect. The broker does the rest.
 
 import { beginSingleSignOn, logOut } from "../api/session";
+import { hasLoggedOut } from "./logout";
 
 const RETURN_TO_MAX = 1024;
 /** At most this many automatic logins in this time, so that a fault cannot cause a redirect loop. */
@@ -25,12 +26,14 @@ export function takeFailure(): string | undefined {
 }
 
 /** Opens the identity provider's page, which returns to the current page. */
-export async function singleSignOn(): Promise<void> {
+async function openProvider(reauthenticate: boolean): Promise<void> {
   const page = [location.hash, location.hash.split("?")[0]].find(
     (hash) => hash?.startsWith("#/") && hash.length <= RETURN_TO_MAX,
   );
-  location.assign((await beginSingleSignOn(page)).url);
+  location.assign((await beginSingleSignOn(page, reauthenticate)).url);
 }
+
+export const singleSignOn = () => openProvider(hasLoggedOut());
 
 function countRenewal(): boolean {
   try {
@@ -50,5 +53,5 @@ export async function renewSession(): Promise<void> {
   if (!countRenewal()) return;
   // If the provider is down, the Back button must lead to the login form, and not redirect again.
   await logOut();
-  await singleSignOn();
+  await openProvider(false);
 }

@@ -1,7 +1,7 @@
 // Modal dialogs and confirmations. The browser's <dialog> handles focus and the Escape key.
 
-import type { ComponentChildren, VNode } from "preact";
-import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { type ComponentChildren, createContext, type VNode } from "preact";
+import { useContext, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { refreshAll } from "../lib/query";
 import { Button, Input } from "./controls";
 import { Icon } from "./Icon";
@@ -15,6 +15,9 @@ let host: { show: (dialog?: VNode) => void; toast: (text: string) => void } | un
 export const openDialog = (dialog: VNode) => host?.show(dialog);
 export const closeDialog = () => host?.show(undefined);
 export const toast = (text: string) => host?.toast(text);
+
+/** A notice that every dialog shows, because the page behind a dialog cannot be used. */
+export const DialogNotice = createContext<ComponentChildren>(null);
 
 export function DialogHost() {
   const [dialog, show] = useState<VNode | undefined>(undefined);
@@ -62,6 +65,7 @@ export function Modal({
   }, []);
   return (
     <dialog ref={ref} class={kind} aria-label={label} onCancel={closeDialog}>
+      {useContext(DialogNotice)}
       {children}
     </dialog>
   );

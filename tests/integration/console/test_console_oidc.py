@@ -51,9 +51,10 @@ class Site:
         for address in self.proxy.brokers:
             comes_to(lambda a=address: http(a, "/v1/session/oidc", {}).status, lambda s: s == 200)
 
-    def allow(self, principal, resource_type, name):
+    def allow(self, principal, resource_type, name, operation=2):
         acl = {"resource_type": resource_type, "resource_name": name, "principal": principal}
-        acl |= {"resource_pattern_type": 3, "host": "*", "operation": 2, "permission_type": 3}
+        acl |= {"resource_pattern_type": 3, "host": "*", "permission_type": 3}
+        acl["operation"] = operation
         response = self.cluster.http("/v1/admin/create_acls", {"creations": [acl]})
         assert "error" not in response.body["results"][0], response.body
 
@@ -63,6 +64,12 @@ class Site:
         self.page.locator("[name=password]").fill("any")
         self.page.get_by_role("button", name="Sign-in").click()
         self.page.get_by_role("button", name="Continue").click()
+
+    def log_in(self, name):
+        self.console.open("")
+        self.console.click(BUTTON)
+        self.sign_in(name)
+        self.shows_user(f"oidc:{name}")
 
     def shows_user(self, text):
         expect(self.page.locator(".account")).to_contain_text(text)
@@ -160,11 +167,124 @@ def test_short_sessions_do_not_loop(start_site, method):
     assert len(site.proxy.callbacks()) == 4
     assert site.cluster.whole_log().count('single sign-on" user=oidc:ann') == 4
 
-    # A renewal finds the provider down. Back at the console, a password works.
+    # A renewal finds the provider down. The console stays, and a password works.
     site.provider.stop()
     site.page.evaluate("sessionStorage.clear()")
-    with site.page.expect_event("requestfailed", lambda r: r.url.startswith(site.provider.url)):
-        site.page.evaluate("location.reload()")
-    site.page.wait_for_url(lambda url: not url.startswith(site.proxy.url), wait_until="commit")
-    site.console.open("topics")
+    site.page.reload()
+    site.console.shows("The identity provider is unavailable")
+    site.console.shows("If you have a password")
     site.log_in_with_password()
+
+
+def test_a_logout_lets_another_person_log_in(start_site):
+    site = start_site("none")
+    site.start_provider()
+    prompts = []
+    site.page.on(
+        "request", lambda r: "/auth?" in r.url and prompts.append("prompt=login" in r.url)
+    )
+    site.log_in("ann")
+    site.log_out()
+    site.console.click(BUTTON)
+    site.page.get_by_role("link", name="Cancel").click()
+    site.console.shows("did not complete the login")
+    site.log_in("bob")
+
+    # Neither a renewal nor a later login asks again.
+    site.allow(GROUP.format(1), 7, "Role:new")
+    site.console.shows("Your roles: new.")
+    site.page.context.clear_cookies(name="flotilla_session")
+    site.page.reload()
+    site.console.click(BUTTON)
+    site.shows_user("oidc:bob")
+    assert prompts == [False, True, True, False, False]
+
+
+def test_a_person_without_permissions_is_told_why(start_site):
+    site = start_site("none")
+    console, page = site.console, site.page
+    site.cluster.topic("billing")
+    site.start_provider()
+    site.log_in("nobody")
+    for path, title in ("", "Overview"), ("topics", "Topics"):
+        console.open(path)
+        expect(console.main.locator("h1")).to_have_text(title)
+        console.shows("You may not see anything in this cluster")
+        for text in "You are the user oidc:nobody", "You have no roles", "ID token had no groups":
+            console.shows(text)
+        expect(console.main).not_to_contain_text(re.compile("No topics|to start|is healthy"))
+    page.context.grant_permissions(["clipboard-read", "clipboard-write"])
+    for place in console.main, page.locator(".account"):
+        page.evaluate("navigator.clipboard.writeText('')")
+        console.click("Copy the user name", place)
+        comes_to(lambda: page.evaluate("navigator.clipboard.readText()"), "oidc:nobody".__eq__)
+
+    site.allow("User:oidc:nobody", 4, "kafka-cluster")
+    console.open("")
+    console.shows("You may not see any topics")
+    expect(console.stat("Topics")).not_to_have_text("0")
+
+    # The topic that the person may read does not exist yet.
+    site.allow("User:oidc:nobody", 2, "future", operation=3)
+    console.shows("No topics yet")
+
+    for role in "a", "b":
+        site.allow(GROUP.format(1), 7, f"Role:{role}")
+    site.log_out()
+    site.log_in("ann")
+    console.shows("Your roles: a, b.")
+    expect(console.main).not_to_contain_text("no groups")
+    log = site.cluster.whole_log()
+    assert re.search(r"user=oidc:nobody client=\S+ groups=0 roles=$", log, re.MULTILINE)
+    assert re.search(r"user=oidc:ann client=\S+ groups=300 roles=a,b$", log, re.MULTILINE)
+
+
+def test_the_end_of_a_session_keeps_the_input(start_site):
+    site = start_site("none")
+    console, page = site.console, site.page
+    for topic in "billing", "draft":
+        site.allow("User:oidc:ann", 2, topic)
+    site.cluster.topic("billing")
+    site.start_provider()
+    site.log_in("ann")
+
+    def end_session(group, place):
+        site.allow(GROUP.format(group), 7, "Role:any")
+        expect(place).to_contain_text("Your session has ended")
+
+    def log_in_in_new_tab(place):
+        with page.context.expect_page() as opened:
+            place.get_by_role("link", name="Log in in a new tab").click()
+        expect(opened.value.locator(".account")).to_contain_text("oidc:ann")
+        page.bring_to_front()
+        expect(place).not_to_contain_text("Your session has ended")
+        return opened.value
+
+    console.open("topics/billing/records")
+    console.main.get_by_role("searchbox").fill("half a search")
+    end_session(1, console.main)
+    log_in_in_new_tab(console.main).close()
+    expect(console.main.get_by_role("searchbox")).to_have_value("half a search")
+
+    console.open("topics")
+    console.click("Create topic")
+    console.fill({"Name": "draft"})
+    end_session(2, console.dialog)
+    log_in_in_new_tab(console.dialog).close()
+    console.confirm()
+    expect(console.main.locator("h1")).to_have_text("draft")
+    console.open("topics")
+
+    # Without the dialog, the renewal goes ahead.
+    console.click("Create topic")
+    end_session(3, console.dialog)
+    with page.expect_event("load"):
+        console.click("Cancel", console.dialog)
+
+    # A logout in another tab leaves nothing on the screen.
+    console.click("Create topic")
+    other = page.context.new_page()
+    other.goto(page.url)
+    console.click("Log out", other)
+    expect(console.button(BUTTON)).to_be_visible()
+    expect(console.dialog).to_have_count(0)

@@ -22,11 +22,11 @@ def test_login_keeps_the_link_and_ends_with_the_user(visitor, cluster):
         visitor.open(path)
         visitor.shows("Permission denied")
     visitor.open("")
-    visitor.shows("need the Describe permission on the cluster")
+    visitor.shows("You may not see anything in this cluster")
     visitor.open("topics")
     visitor.click("Log out", visitor.page)
     log_in(PASSWORD)
-    visitor.shows("No topics")
+    visitor.shows("You are the user guest")
     cluster.call("user delete guest --yes")
     visitor.shows("Your session has ended")
 

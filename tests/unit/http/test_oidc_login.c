@@ -148,6 +148,21 @@ START_TEST(test_broker__is_ready_while_the_provider_is_down)
     finish();
 }
 
+START_TEST(test_login__checks_the_provider_within_bounds)
+{
+    start(NULL);
+    is_down = true;
+    begin_login(503);
+    is_down = false;
+    begin_login(200);
+    int before = n_discoveries;
+    for (int i = 0; i < 3 * LIMIT_OIDC_CHECK_BURST; i++) {
+        begin_login(200);
+    }
+    ck_assert_int_le(n_discoveries - before, LIMIT_OIDC_CHECK_BURST);
+    finish();
+}
+
 START_TEST(test_callback__waits_for_a_rotated_key)
 {
     start(NULL);
@@ -157,7 +172,8 @@ START_TEST(test_callback__waits_for_a_rotated_key)
     a = call_back(a), b = call_back(b);
     assert_redirect(a, LOGGED_IN);
     assert_redirect(b, LOGGED_IN);
-    ck_assert_int_eq(n_discoveries, 2);
+    /* At the start, for each login's check, and for the new key. */
+    ck_assert_int_eq(n_discoveries, 1 + 2 + 1);
     finish();
 }
 
@@ -196,6 +212,7 @@ int main(void)
     tcase_set_timeout(tc, 120);
     tcase_add_test(tc, test_login__waits_for_the_feature_level);
     tcase_add_test(tc, test_broker__is_ready_while_the_provider_is_down);
+    tcase_add_test(tc, test_login__checks_the_provider_within_bounds);
     tcase_add_test(tc, test_callback__waits_for_a_rotated_key);
     tcase_add_test(tc, test_callbacks__are_bounded_while_the_provider_hangs);
     suite_add_tcase(s, tc);

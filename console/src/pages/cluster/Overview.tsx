@@ -13,6 +13,7 @@ import { Card, Name, Page, Stat, Stats } from "../../ui/layout";
 import { Empty, Loaded, Notice } from "../../ui/status";
 import { type Column, numeric, Table } from "../../ui/Table";
 import { IncompleteLags, LAG_COLUMNS, NAME_COLUMN, NoGroups } from "../groups/Groups";
+import { type Denial, NoAccess, useDenial } from "../NoAccess";
 import { CreateTopic } from "../topics/dialogs";
 import { BrokerTable } from "./Brokers";
 import { LoadCharts } from "./LoadCharts";
@@ -23,6 +24,7 @@ interface Props {
   brokers: Broker[];
   topics: Topic[];
   health: Health;
+  denial: Denial | null;
 }
 
 function Problems({ brokers, health: { problems, placementWarnings, tolerance } }: Props) {
@@ -59,7 +61,7 @@ function Problems({ brokers, health: { problems, placementWarnings, tolerance } 
   );
 }
 
-function Totals({ topics, health: { up, down } }: Props) {
+function Totals({ topics, denial, health: { up, down } }: Props) {
   const load = useHistory().data?.at(-1)?.cluster;
   const usage = useTopicUsage().data;
   const groups = useListing().data?.groups;
@@ -74,11 +76,15 @@ function Totals({ topics, health: { up, down } }: Props) {
       />
       <Stat
         label="Topics"
-        value={count(own.length)}
-        note={plural(
-          sum(own, (topic) => topic.partitions.length),
-          "partition",
-        )}
+        value={count(denial ? undefined : own.length)}
+        note={
+          denial
+            ? "hidden from you"
+            : plural(
+                sum(own, (topic) => topic.partitions.length),
+                "partition",
+              )
+        }
       />
       <Stat
         label="Groups"
@@ -160,27 +166,41 @@ function LaggingGroups() {
 export function Overview() {
   const [cluster, brokers, topics] = [useCluster(), useBrokers(), useTopics()];
   const health = useHealth();
-  const data = brokers.data &&
-    topics.data &&
-    health.data && { health: health.data, brokers: brokers.data, topics: topics.data };
-  const error = brokers.error ?? topics.error ?? health.error;
+  const denial = useDenial(topics.data);
+  const data =
+    brokers.data && topics.data && health.data && denial.data !== undefined
+      ? { health: health.data, brokers: brokers.data, topics: topics.data, denial: denial.data }
+      : undefined;
+  const error = brokers.error ?? topics.error ?? health.error ?? denial.error;
   return (
     <Page title="Overview" about={`Cluster ${cluster.data?.cluster_id ?? ""}`}>
       <Loaded query={{ data, error }}>
-        {(props) => (
-          <>
-            {!error && <Problems {...props} />}
-            <Totals {...props} />
-            <LoadCharts />
-            <div class="columns">
-              <BusiestTopics topics={props.topics} />
-              <LaggingGroups />
-            </div>
-            <Card title="Brokers">
-              <BrokerTable brokers={props.brokers} />
+        {(props) =>
+          props.denial?.total ? (
+            <Card>
+              <NoAccess denial={props.denial} />
             </Card>
-          </>
-        )}
+          ) : (
+            <>
+              {!error && <Problems {...props} />}
+              <Totals {...props} />
+              <LoadCharts />
+              <div class="columns">
+                {props.denial ? (
+                  <Card>
+                    <NoAccess denial={props.denial} />
+                  </Card>
+                ) : (
+                  <BusiestTopics topics={props.topics} />
+                )}
+                <LaggingGroups />
+              </div>
+              <Card title="Brokers">
+                <BrokerTable brokers={props.brokers} />
+              </Card>
+            </>
+          )
+        }
       </Loaded>
     </Page>
   );

@@ -49,7 +49,7 @@ export function QueryBar({ topic, selection }: { topic: Topic; selection: Select
     ({ partition }) => [String(partition), String(partition)] as const,
   );
   return (
-    <form class="card record-query" onSubmit={submit}>
+    <form class="card record-query" data-edited={text !== q || at !== shownAt} onSubmit={submit}>
       <div class="toolbar">
         <Segments
           label="Start"

@@ -12,6 +12,7 @@ import { Card, Name, Page } from "../../ui/layout";
 import { Badge, Empty, Loaded } from "../../ui/status";
 import { type Column, FilteredTable, numeric } from "../../ui/Table";
 import { lagColumn } from "../groups/Groups";
+import { NoAccess, useDenial } from "../NoAccess";
 import { DeletedTopics } from "./DeletedTopics";
 import { CreateTopic } from "./dialogs";
 
@@ -46,6 +47,7 @@ const LOCAL_COLUMNS = COLUMNS.filter((column) => column !== REMOTE);
 export function Topics() {
   const [topics, usage] = [useTopics(), useTopicUsage().data];
   const lags = useLags({ max_groups: 0, include_topics: true }).data?.topics;
+  const denial = useDenial(topics.data);
   const [show, setShow] = useParam("show");
   const rows = useMemo(() => {
     return (topics.data ?? [])
@@ -93,10 +95,18 @@ export function Topics() {
                 sort="Topic"
                 tools={tools}
                 empty={
-                  <Empty icon="topics" title={`No ${show} topics`}>
-                    {!show &&
-                      "Create a topic to start. Topics that your user may not describe are hidden."}
-                  </Empty>
+                  <Loaded query={denial}>
+                    {(denied) =>
+                      denied ? (
+                        <NoAccess denial={denied} />
+                      ) : (
+                        <Empty icon="topics" title={`No ${show} topics`}>
+                          {!show &&
+                            "Create a topic to start. Topics that your user may not describe are hidden."}
+                        </Empty>
+                      )
+                    }
+                  </Loaded>
                 }
               />
             )

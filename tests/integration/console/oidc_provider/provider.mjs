@@ -17,7 +17,7 @@ const provider = new Provider(`http://localhost:${port}`, {
   conformIdTokenClaims: false,
   findAccount: (_, sub) => ({
     accountId: sub,
-    claims: () => ({ sub, name: `Person ${sub}`, groups }),
+    claims: () => ({ sub, name: `Person ${sub}`, groups: sub === "nobody" ? [] : groups }),
   }),
 });
 createServer(provider.callback()).listen(Number(port), "127.0.0.1", () => console.log("ready"));
