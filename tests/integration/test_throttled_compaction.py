@@ -5,7 +5,7 @@ import signal
 from contextlib import suppress
 from pathlib import Path
 
-from harness import comes_to
+from harness import Failed, comes_to
 from links.link_clusters import Site
 
 MIB = 1 << 20
@@ -24,6 +24,13 @@ def test_compaction_continues_during_a_throttled_move(build, port):
             table.update({b"%d" % key: os.urandom(50000) for key in range(120)})
             c.write("t", [{"key": key, "value": value} for key, value in table.items()])
 
+    def is_compacted(node):
+        """Compaction waits for the copy once the producer stops, so keep writing until then."""
+        with suppress(Failed):
+            return comes_to(lambda: stored(node), lambda size: size < 16 * MIB, seconds=5)
+        overwrite_all_keys(1)
+        return False
+
     table = {}
     with Site(build, 3, port, "log.retention.check.interval.ms=200") as c:
         c.topic("t", options=f"-p 1 -r 1 -c cleanup.policy=compact -c segment.bytes={MIB}")
@@ -38,7 +45,7 @@ def test_compaction_continues_during_a_throttled_move(build, port):
         comes_to(c.whole_log, lambda log: "state transfer started" in log)
 
         overwrite_all_keys(6)
-        comes_to(lambda: stored(source), lambda size: size < 16 * MIB)
+        comes_to(lambda: is_compacted(source), bool)
         assert c.json("partition moves")
 
         c.run("plan limit 100MB --yes")
