@@ -132,6 +132,13 @@ static bool was_accepted(struct source_connection *c)
             : wire_str_of(s->mechanism < SOURCE_OAUTHBEARER
                               ? "Check the link's user name and password."
                               : "The source's log has the reason.");
+    /* The message is then only the status of RFC 7628, in JSON. */
+    if (s->mechanism == SOURCE_OAUTHBEARER && advice.n > 0 &&
+        advice.p[0] == '{') {
+        advice = WIRE_STR(
+            "The broker rejected the token, and the broker's log has the "
+            "reason");
+    }
     c->client->token_until_ms = 0;
     source_connection_fail(
         c, ERR_REFUSED, "rejected the %s login (%s). %.*s",

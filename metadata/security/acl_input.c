@@ -141,8 +141,29 @@ static const char *why_misleading_principal(const char *principal,
     return why;
 }
 
+/* Whether a user's name begins with something like a principal's type, such as
+ * Groups:. A prefix in lower case, such as oidc:, is normal. */
+static bool has_unknown_type(const char *name)
+{
+    size_t n = 0;
+    while (isalpha((unsigned char)name[n])) {
+        n++;
+    }
+    return name[n] == ':' && !resembles_principal(name) &&
+           (isupper((unsigned char)name[0]) || resembles(name, "group") ||
+            resembles(name, "user"));
+}
+
 const char *acl_warning(const struct acl *acl, struct arena *a)
 {
+    if (acl_is_membership(acl) && has_type(acl->principal) &&
+        has_unknown_type(acl_user(acl))) {
+        return arena_printf(
+            a,
+            "\"%s\" is treated as the name of a user, including "
+            "its colon. For a group, specify Group:%s.",
+            acl_user(acl), strchr(acl_user(acl), ':') + 1);
+    }
     if (acl_is_membership(acl)) {
         /* A provider's group can have any name, but it is never a pattern. */
         return has_type(acl->principal) || strchr(acl->principal, '*') != NULL

@@ -62,13 +62,15 @@ static bool to_acl(const struct preview_changes_request_acl *in,
     return acl_is_whole(out);
 }
 
-bool preview_adds_to_role(const struct preview_change *c)
+bool preview_addition_needs_acls(const struct preview *p,
+                                 const struct preview_change *c)
 {
     struct arena arena = {0};
     struct acl acl;
     bool adds = c->operation == PREVIEW_ADD_ACL &&
                 to_acl(c->in->acl, &arena, &acl) &&
-                risk_role_named_by(&acl) != NULL &&
+                (risk_role_named_by(&acl) != NULL ||
+                 (p->in->include_clients && acl.resource == ACL_TOPIC)) &&
                 (acl.permission == ACL_DENY || acl_is_membership(&acl));
     arena_free(&arena);
     return adds;
@@ -232,7 +234,7 @@ static void split_by_fate(struct preview *p)
         if (s->fates[s->at].added_by == NULL) {
             borrow(&s->before, acl);
         } else if (acl->permission == ACL_DENY) {
-            s->adds_denial |= risk_role_named_by(acl) != NULL;
+            s->adds_denial |= acl->resource == ACL_TOPIC;
         }
         if (s->fates[s->at].removed_by == NULL) {
             borrow(&s->remaining, acl);
@@ -437,7 +439,7 @@ void preview_check_acls(struct preview *p)
 {
     bool needed = preview_has(p, PREVIEW_REMOVE_ACL);
     for (int i = 0; !needed && i < p->in->n_changes; i++) {
-        needed = preview_renames(&p->changes[i]) || p->changes[i].adds_to_role;
+        needed = preview_renames(&p->changes[i]) || p->changes[i].needs_acls;
     }
     if (!needed) {
         preview_end_stage(p);

@@ -244,7 +244,7 @@ static void read_change(struct preview *p, int i)
         risk_of_schema_deletion(&risks, c->in->permanent);
         preview_add_risks(p, c, "subject", c->name, risks.first);
     }
-    c->adds_to_role = preview_adds_to_role(c);
+    c->needs_acls = preview_addition_needs_acls(p, c);
 }
 
 static void read_changes(struct preview *p)
@@ -271,7 +271,7 @@ static void keep_cluster(struct preview *p)
 
 static bool needs_brokers(const struct preview_change *c)
 {
-    return c->has_risky_key || preview_renames(c) || c->adds_to_role ||
+    return c->has_risky_key || preview_renames(c) || c->needs_acls ||
            c->operation == PREVIEW_ADD_PARTITIONS ||
            c->operation == PREVIEW_TRIM_TOPIC ||
            c->operation == PREVIEW_DELETE_TOPIC ||

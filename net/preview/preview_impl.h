@@ -24,7 +24,7 @@ struct preview_change {
     bool has_risky_key;   /* it sets or removes a key that can delete data */
     bool changes_default; /* a broker's key that topics or groups inherit */
     bool settings_assessed;
-    bool adds_to_role; /* see preview_adds_to_role */
+    bool needs_acls;   /* see preview_addition_needs_acls */
     bool is_new;       /* it adds an ACL that the cluster does not have */
     bool watches_jobs; /* see preview_watch_jobs */
     /* in->partitions, each with its topic, sorted; NULL until it is needed. */
@@ -118,8 +118,10 @@ void preview_classify_settings(struct preview_change *c);
 void preview_watch_jobs(struct preview *p, struct preview_change *c,
                         bool of_group, const char *name, const char *key);
 bool preview_renames(const struct preview_change *c);
-/* Whether it adds a member, or a Deny ACL, to a role. */
-bool preview_adds_to_role(const struct preview_change *c);
+/* Whether it adds a member, or a Deny ACL, to a role. If the request includes
+ * clients, every Deny on a topic counts. */
+bool preview_addition_needs_acls(const struct preview *p,
+                                 const struct preview_change *c);
 
 /* Call these after the stage of ACLs. */
 /* Whether an added ACL or membership can deny something to a client. */

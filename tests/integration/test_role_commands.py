@@ -22,6 +22,7 @@ SECURE = [
     "super.users=User:ANONYMOUS;Role:root",
     TOLERATE_STALLS,
 ]
+CLAIM = "sasl.oauthbearer.groups.claim.name"
 PRUNE = "--prune acls,roles --all"
 NOTHING = "acls: []\nroles: []"
 USAGE, NOT_FOUND, REFUSED, PARTLY = 2, 3, 4, 5
@@ -73,7 +74,7 @@ def cluster(build: str, first_port: int, issuer: Issuer) -> Iterator[GatewayClus
         *SECURE,
         "sasl.enabled.mechanisms=SCRAM-SHA-256,OAUTHBEARER",
         f"sasl.oauthbearer.jwks.endpoint.url=file://{issuer.key}.json",
-        "sasl.oauthbearer.groups.claim.name=groups",
+        f"listener.name.gateway.oauthbearer.{CLAIM}=groups",
     ]
     port = free_ports(first_port + 600, 12)
     with GatewayCluster(build, port, settings, "SASL_PLAINTEXT", balanced=False) as started:
@@ -92,6 +93,13 @@ def as_ops(cluster: GatewayCluster) -> str:
     return (
         f"-b {cluster.gateway} -X security.protocol=SASL_PLAINTEXT"
         " -X sasl.mechanism=SCRAM-SHA-256 -X sasl.username=ops -X sasl.password=secret"
+    )
+
+
+def with_token(cluster: GatewayCluster, path: Path) -> str:
+    return (
+        f"-b {cluster.gateway} -X security.protocol=SASL_PLAINTEXT -X sasl.mechanism=OAUTHBEARER"
+        f" -X sasl.oauthbearer.token.endpoint.url=file://{path}"
     )
 
 
@@ -117,8 +125,10 @@ def test_the_life_of_a_role(admin: Admin) -> None:
     assert "role remove" in admin.run("acl remove ops all user:Role:billing", USAGE)
     assert "role remove" in admin.run("acl remove Group:Finance all user:Role:billing", USAGE)
     admin.run("acl remove ops all 'user:*'", NOT_FOUND)
-    admin.run("user create bob", stdin="secret")
-    admin.run("user delete bob --yes")
+    command = "`flotilla role remove billing User:bob`"
+    assert command in admin.run("user create bob", stdin="secret")
+    assert "role" not in admin.run("user create bob", stdin="changed")
+    assert command in admin.run("user delete bob --yes")
     admin.run("role remove billing bob --dry-run")
     admin.run("role delete billing --dry-run")
     admin.run("role delete billing", REFUSED)
@@ -129,6 +139,7 @@ def test_the_life_of_a_role(admin: Admin) -> None:
     admin.run("acl deny Role:billing write topic:a")
     admin.run("acl allow ops write topic:a")
     assert "super.users" in admin.run("role add root ops")
+    assert "role root, which is in super.users" in admin.run("user delete ops --dry-run")
     deleted = admin.ask("role delete billing --yes")[0]
     assert deleted["deleted"] and {risk["kind"] for risk in deleted["risks"]} == {"access"}
     assert admin.members() == {"root": ["User:ops"]}
@@ -163,6 +174,32 @@ def test_bad_input(admin: Admin) -> None:
     assert admin.members() == {} and admin.ask("acl list") == []
     assert "flotilla role add" in admin.run("acl allow Group:g read topic:a")
     assert "a user, not a role" in admin.run("acl allow role:r read topic:a")
+
+
+def test_likely_typos_get_a_warning(admin: Admin) -> None:
+    admin.apply("""
+roles:
+  - {name: data, members: ["CN=a,OU=b", "Group:Doe, Jane"]}
+  - {name: ops, members: [ann]}
+  - {name: ann, members: [bob]}
+""")
+    for line, warning in {
+        "acl deny Role:dta read topic:a": "Warning: Role dta has no members",
+        "acl allow Role:dta read topic:a": "allow: Role dta has no members yet",
+        "acl deny data read topic:a": "For the role, specify Role:data",
+        "role add data Groups:Data": "For a group, specify Group:Data",
+    }.items():
+        assert warning in admin.run(f"{line} --dry-run"), line
+    for name in "Role:data", "User:data", "ops", "ann", "eve":
+        assert "Warning" not in admin.run(f"acl deny {name} read topic:a --dry-run"), name
+    assert "Warning" not in admin.run("role add data oidc:ann Group:Data --dry-run")
+    assert admin.ask("acl list") == []
+    tested = admin.run("acl test bob read topic:a --group A,B --group 'Doe, Jane'", 1)
+    assert tested.count("Warning") == 1 and '"A,B" is tested as one group' in tested
+    assert "'Group:Doe, Jane' 'User:CN=a,OU=b'" in admin.run("role list")
+    removal = admin.run("acl remove Role:data read 'topic:a*' --dry-run", NOT_FOUND)
+    assert removal.count("Clients may be missing") == 1
+    assert "prefix" not in admin.run("acl test --help") and " all;" not in admin.stdout
 
 
 def test_names_survive_export_and_apply(admin: Admin) -> None:
@@ -273,11 +310,8 @@ def test_a_lockout_of_a_group_needs_confirmation(
     admin: Admin, cluster: GatewayCluster, issuer: Issuer, tmp_path: Path
 ) -> None:
     (tmp_path / "token").write_text(issuer.token("ann", groups=["A", "B", "C"]))
-    options = (
-        f"{PRUNE} --dry-run -b {cluster.gateway} -X security.protocol=SASL_PLAINTEXT"
-        " -X sasl.mechanism=OAUTHBEARER"
-        f" -X sasl.oauthbearer.token.endpoint.url=file://{tmp_path}/token"
-    )
+    login = with_token(cluster, tmp_path / "token")
+    options = f"{PRUNE} --dry-run {login}"
     # No single group has all that the command needs.
     members, acls = {"a": "Group:A", "b": "Group:B"}, ("a alter", "b describe-configs")
     admin.settle(access(members | {"other": "Group:C"}, *acls))
@@ -290,6 +324,27 @@ def test_a_lockout_of_a_group_needs_confirmation(
     assert "lock out" not in admin.apply(access(members | {"b": "Group:B bob"}, *acls), options)
     admin.settle(access({"root": "Group:C"}))
     assert "may lock out an administrator" in admin.apply(NOTHING, options)
+    assert "may lock out" in admin.run(f"role remove root Group:C {login}", REFUSED)
+
+
+def test_a_rejected_token(
+    admin: Admin, cluster: GatewayCluster, issuer: Issuer, tmp_path: Path
+) -> None:
+    (tmp_path / "token").write_text(issuer.token("ann", groups=7))
+    error = admin.run(f"topic list {with_token(cluster, tmp_path / 'token')}", 1)
+    assert "rejected the token, and the broker's log has the reason" in error
+    assert "sasl.password" not in error and "invalid_token" not in error
+
+
+@pytest.mark.slow
+def test_role_commands_confirm_a_lockout(admin: Admin, cluster: GatewayCluster) -> None:
+    ops = as_ops(cluster)
+    admin.settle(access({"a": "ops bob", "b": "ops"}, "a alter", "c alter deny"))
+    for line in "role remove a ops", "role add c ops", "role delete a":
+        assert "locks you out: user ops" in admin.run(f"{line} {ops}", REFUSED)
+    for line in "role remove a bob", "role remove b ops", "role add c bob":
+        assert "lock" not in admin.run(f"{line} {ops}")
+    admin.run(f"role remove a ops --yes {ops}")
 
 
 def test_a_resource_is_never_open_between_steps(build: str, port: int) -> None:
@@ -307,6 +362,37 @@ acls:
         assert "open to everyone" in admin.apply(text("bob", "write"), f"{PRUNE} --yes", REFUSED)
         admin.settle(text("bob", "read"))
         admin.settle(text("bob", "write"))
+
+        ignored = "read no groups from clients' tokens, because no listener accepts OAUTHBEARER"
+        assert ignored in admin.apply(text("Group:G", "write"), "--dry-run")
+        assert ignored in admin.run("role add r Group:G")
+        assert ignored in admin.run("acl test eve read topic:b --group G", 1)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("claims", "warning"),
+    [
+        (("", "", ""), f"{CLAIM} is not set. No client gets a role"),
+        (("a", "a", ""), "broker 1 has a, and broker 3 has no value"),
+        (("a", "b", "a"), "broker 1 has a, and broker 2 has b"),
+    ],
+)
+def test_a_claim_that_is_not_set_everywhere(
+    build: str, port: int, issuer: Issuer, claims: tuple[str, ...], warning: str
+) -> None:
+    class Cluster(GatewayCluster):
+        def settings(self, node: int) -> Any:
+            return super().settings(node) | ({CLAIM: claims[node - 1]} if claims[node - 1] else {})
+
+    issuer.publish(f"{issuer.key}.json")
+    settings = [
+        *SECURE,
+        "sasl.enabled.mechanisms=OAUTHBEARER",
+        f"sasl.oauthbearer.jwks.endpoint.url=file://{issuer.key}.json",
+    ]
+    with Cluster(build, port, settings, "SASL_PLAINTEXT", balanced=False) as cluster:
+        assert warning in Admin(cluster).run("role add r Group:G")
 
 
 def kafka_acls(cluster: Members, line: str) -> str:
@@ -360,6 +446,8 @@ def test_an_upgrade_from_0_5_0(build: str, port: int) -> None:
         cluster.binary = old
         admin.run("acl allow eve all user:Role:r")  # looks like a membership
         cluster.binary = new
+        assert "user:Role:r" in admin.run("acl list")
+        admin.run("acl remove eve all user:Role:r --dry-run")
         exported = admin.export()
         for node in cluster.ports:
             cluster.end(node, signal.SIGTERM)

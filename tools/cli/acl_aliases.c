@@ -5,6 +5,7 @@
 
 #include "base/arena.h"
 #include "tools/cli/aliases.h"
+#include "tools/cli/output.h"
 
 #define ITEMS_MAX 32
 
@@ -80,23 +81,6 @@ static void read_options(struct acls *a, int argc, char **argv)
     }
 }
 
-/* Quotes a word for the shell, if it needs that. */
-static const char *quoted(struct acls *a, const char *word)
-{
-    static const char plain[] =
-        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.:/@-";
-    if (word[strspn(word, plain)] == '\0') {
-        return word;
-    }
-    const char *text = "'";
-    for (char *rest = arena_strdup(&a->arena, word); rest != NULL;) {
-        const char *piece = strsep(&rest, "'");
-        text = arena_printf(&a->arena, "%s%s%s", text, piece,
-                            rest != NULL ? "'\\''" : "'");
-    }
-    return text;
-}
-
 static void print_acls(struct acls *a, const char *operation,
                        const char *resource)
 {
@@ -108,11 +92,13 @@ static void print_acls(struct acls *a, const char *operation,
                                              : "deny";
         for (const char *const *user = a->items[side]; *user != NULL; user++) {
             for (int i = 0; i == 0 || hosts[i] != NULL; i++) {
-                cli_print(stderr, "  flotilla acl %s %s %s %s%s%s", verb,
-                          quoted(a, *user), quoted(a, operation),
-                          quoted(a, resource),
-                          hosts[i] != NULL ? " --from " : "",
-                          hosts[i] != NULL ? quoted(a, hosts[i]) : "");
+                cli_print(
+                    stderr, "  flotilla acl %s %s %s %s%s%s", verb,
+                    output_word(&a->arena, *user),
+                    output_word(&a->arena, operation),
+                    output_word(&a->arena, resource),
+                    hosts[i] != NULL ? " --from " : "",
+                    hosts[i] != NULL ? output_word(&a->arena, hosts[i]) : "");
                 fputc('\n', stderr);
             }
         }

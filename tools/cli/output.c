@@ -12,6 +12,9 @@
 #include "base/mem.h"
 #include "base/utf8.h"
 
+#define CELL_SIZE 4096
+#define WORDS_SIZE 2000 /* leaves space in a cell for one more long name */
+
 int output_escaped(const char *text, size_t size, void *file)
 {
     size_t written = 0;
@@ -107,7 +110,7 @@ void output_table(const struct cli *cli, json_t *rows,
         struct libscols_line *line = scols_table_new_line(table, NULL);
         size_t at = 0;
         for (const struct output_column *c = columns; c->header != NULL; c++) {
-            char text[4096];
+            char text[CELL_SIZE];
             if (!c->wide || wide) {
                 cell_text(json_object_get(row, c->key), text, sizeof text);
                 scols_line_set_data(line, at++, text);
@@ -282,4 +285,42 @@ json_t *output_time(int64_t ms)
     bool valid = ms >= 0 && gmtime_r(&seconds, &utc) != NULL &&
                  strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", &utc) > 0;
     return valid ? json_string(text) : json_null();
+}
+
+const char *output_word(struct arena *arena, const char *word)
+{
+    static const char plain[] =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.:/@-";
+    if (word[strspn(word, plain)] == '\0') {
+        return word;
+    }
+    const char *text = "'";
+    for (char *rest = arena_strdup(arena, word); rest != NULL;) {
+        const char *piece = strsep(&rest, "'");
+        text = arena_printf(arena, "%s%s%s", text, piece,
+                            rest != NULL ? "'\\''" : "'");
+    }
+    return text;
+}
+
+void output_lists_as_words(json_t *rows, const char *key)
+{
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        json_t *row = json_array_get(rows, i);
+        const json_t *list = json_object_get(row, key);
+        struct arena arena = {0};
+        const char *text = "";
+        size_t n = json_array_size(list), k = 0;
+        for (; k < n && strlen(text) < WORDS_SIZE; k++) {
+            char word[CELL_SIZE];
+            cell_string(json_array_get(list, k), word, sizeof word);
+            text = arena_printf(&arena, "%s%s%s", text, k > 0 ? " " : "",
+                                output_word(&arena, word));
+        }
+        if (k < n) {
+            text = arena_printf(&arena, "%s and %zu more", text, n - k);
+        }
+        json_object_set_new(row, key, output_text(text));
+        arena_free(&arena);
+    }
 }

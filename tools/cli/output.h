@@ -5,6 +5,7 @@
 
 #include <jansson.h>
 
+#include "base/arena.h"
 #include "base/codec/wire.h"
 #include "tools/cli/cli.h"
 
@@ -59,5 +60,10 @@ json_t *output_wire(struct wire_str s);
 json_t *output_ids(const int32_t *ids, int n);
 /* A time such as "2026-11-21T13:30:00Z"; null if `ms` is negative. */
 json_t *output_time(int64_t ms);
+/* Quotes a word for the shell, if it needs that. */
+const char *output_word(struct arena *arena, const char *word);
+/* For a table: replaces a list in each row with such words, separated by
+ * spaces. Use it for names that may contain commas. */
+void output_lists_as_words(json_t *rows, const char *key);
 
 #endif

@@ -7,6 +7,7 @@
 #include "metadata/image/features.h"
 #include "schema/api_versions.h"
 #include "schema/metadata.h"
+#include "tools/client/bearer.h"
 #include "tools/client/broker_apis.h"
 #include "tools/client/connect.h"
 #include "tools/client/legacy/legacy.h"
@@ -14,6 +15,7 @@
 #include "tools/client/profile/profile.h"
 #include "tools/client/quorum_check.h"
 
+#define LOOKUP_MAX_MS 5000
 #define PAUSE_MS 100
 /* A healthy coordinator may itself wait 2 s for partition leaders. */
 #define TRY_MIN_MS 4000
@@ -258,6 +260,11 @@ static bool responds_within(const struct cli *cli, int timeout_ms)
     return client_request(&call, &(struct metadata_request){0}, NULL, &out);
 }
 
+int client_lookup_ms(const struct cli *cli)
+{
+    return MIN(client_timeout_ms(cli) / 8 + 1, LOOKUP_MAX_MS);
+}
+
 bool client_meet(const struct cli *cli, int *status)
 {
     static bool met;
@@ -277,9 +284,11 @@ bool client_meet(const struct cli *cli, int *status)
         *status = cli_fail(
             cli, EXIT_FAILED,
             "Authentication or the TLS handshake failed at %s: %s. Check the "
-            "client's security.protocol, sasl.mechanism, sasl.username, "
-            "sasl.password and ssl.ca.location (-X or --command-config).",
-            client_addresses(cli), client_why());
+            "client's security.protocol, sasl.mechanism, %s and "
+            "ssl.ca.location (-X or --command-config).",
+            client_addresses(cli), client_why(),
+            bearer_is_configured(cli) ? "sasl.oauthbearer.* properties"
+                                      : "sasl.username, sasl.password");
     } else {
         bool pending = latest.status == ERR_TIMEOUT && latest.call.sent;
         *status = cli_fail(

@@ -44,6 +44,9 @@ int16_t client_error(void);
 /* The timeout of one attempt: a third of --wait, because a hung broker may use
  * up two attempts before its successor gets the request. */
 int client_attempt_ms(const struct cli *cli);
+/* The timeout of a request that only serves a warning. It leaves most of --wait
+ * to the command's own work. */
+int client_lookup_ms(const struct cli *cli);
 /* A string of a response as a C string; null becomes "". */
 char *client_text(struct arena *arena, struct wire_str text);
 /* Pauses before a retry or the next poll. Returns false once --wait has

@@ -182,8 +182,9 @@ void risks_attach_clients(json_t *row,
 /* Without clients, it mentions a gap only to a user who is about to decide. */
 static void show_clients(const struct cli *cli,
                          const struct preview_changes_response *r,
-                         struct arena *arena)
+                         struct risk_preview *p)
 {
+    struct arena *arena = &p->arena;
     int shown = 0, total = 0;
     for (int i = 0; i < r->n_results; i++) {
         total += r->results[i].n_clients + r->results[i].more_clients;
@@ -209,7 +210,8 @@ static void show_clients(const struct cli *cli,
     }
     bool is_read = total > 0 || cli_has(cli, "dry-run") ||
                    (!cli_has(cli, "yes") && isatty(STDIN_FILENO));
-    if (is_read && r->clients_gap.n > 0) {
+    if (is_read && r->clients_gap.n > 0 && !p->showed_clients_gap) {
+        p->showed_clients_gap = true;
         cli_fail(cli, EXIT_DONE, "%s", client_text(arena, r->clients_gap));
     }
 }
@@ -294,19 +296,25 @@ void risks_preview(const struct cli *cli, struct risk_preview *p)
         cli_fail(cli, EXIT_DONE, "Warning: %s",
                  client_text(&p->arena, out->gaps[i]));
     }
-    show_clients(cli, out, &p->arena);
+    show_clients(cli, out, p);
     p->results = out->results;
 }
 
-void risks_show(const struct cli *cli, struct risk_preview *p)
+json_t *risks_of_all(const struct risk_preview *p)
 {
     json_t *all = json_array();
-    risks_preview(cli, p);
     for (size_t i = 0; i < count(p); i++) {
         json_t *rows = risks_of_change(p, i);
         json_array_extend(all, rows);
         json_decref(rows);
     }
+    return all;
+}
+
+void risks_show(const struct cli *cli, struct risk_preview *p)
+{
+    risks_preview(cli, p);
+    json_t *all = risks_of_all(p);
     risks_warn(cli, all);
     json_decref(all);
 }

@@ -17,6 +17,7 @@ struct risk_preview {
     struct buffer changes;
     /* One for each change; NULL until risks_preview. */
     const struct preview_changes_response_result *results;
+    bool showed_clients_gap; /* survives risks_free, for the next preview */
 };
 /* The change is valid until the next one is added. It does not copy `name`. */
 struct preview_changes_request_change *risks_add(
@@ -46,6 +47,8 @@ void risks_free(struct risk_preview *p);
 json_t *risks_of_change(const struct risk_preview *p, size_t index);
 json_t *risks_of_partition(const struct risk_preview *p, size_t index,
                            const char *topic, int32_t partition);
+/* The rows of all changes. */
+json_t *risks_of_all(const struct risk_preview *p);
 /* Runs `run`, which adds rows with output_deleted, and prints them with the
  * risks of the changes of the same names. `kind` is "topic" or "group". Returns
  * the exit status. */

@@ -1,9 +1,12 @@
 /* DescribeConfigs for topics, groups and brokers: effective values with their
  * source and synonyms. A broker's configuration is asked of that broker. */
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "auth/settings/security.h"
 #include "auth/settings/store_keys.h"
+#include "config/listeners.h"
 #include "config/sensitive_keys.h"
 #include "metadata/image/config_effective.h"
 #include "metadata/placement/drain.h"
@@ -224,6 +227,58 @@ static void describe_dynamic(struct describe *d, node_id node)
     }
 }
 
+/* Makes space for `n` more keys, and returns the new list. */
+static struct describe_configs_response_config *grow(struct describe *d, int n)
+{
+    struct describe_configs_response_config *all =
+        api_alloc(d->rq, (size_t)(d->out->n_configs + n), sizeof *all);
+    for (int i = 0; i < d->out->n_configs; i++) {
+        all[i] = d->out->configs[i];
+    }
+    d->out->configs = all;
+    return all;
+}
+
+/* Appends the effective groups claim of each listener that accepts tokens.
+ * Commands need it to know whether a role's groups have any effect. */
+static void describe_groups_claims(struct describe *d)
+{
+    const struct broker_config *c = broker_static_config(d->rq->shard->broker);
+    struct config_listeners all;
+    char why[256];
+    if (config_listeners_read(c, &all, why, sizeof why) != ERR_OK) {
+        return;
+    }
+    for (const struct config_listener *l = all.listen; l < all.listen + all.n;
+         l++) {
+        struct config_sasl sasl;
+        struct config_tokens tokens;
+        config_sasl_read(c, l->name, &sasl);
+        if (!l->sasl || !config_sasl_enables(&sasl, "OAUTHBEARER")) {
+            continue;
+        }
+        char *name = arena_printf(
+            &d->rq->arena,
+            "listener.name.%s.sasl.oauthbearer.groups.claim.name", l->name);
+        for (char *at = name; *at != '\0'; at++) {
+            *at = (char)tolower((unsigned char)*at);
+        }
+        if (!asked_for(d->resource, name)) {
+            continue;
+        }
+        config_tokens_read(c, l->name, &tokens);
+        struct describe_configs_response_config *list = grow(d, 1);
+        list[d->out->n_configs++] = (struct describe_configs_response_config){
+            .name = wire_str_of(name),
+            .value = api_copy(d->rq, tokens.groups_claim),
+            .read_only = true,
+            .config_source =
+                tokens.groups_claim != NULL ? SOURCE_STATIC : SOURCE_DEFAULT,
+            .config_type = CONFIG_STRING,
+            .documentation = WIRE_NULL_STR};
+    }
+}
+
 /* Appends the stores that were set for a broker's listeners at run time. */
 static void describe_stores(struct describe *d, node_id node)
 {
@@ -232,12 +287,7 @@ static void describe_stores(struct describe *d, node_id node)
     if (n == 0) {
         return;
     }
-    struct describe_configs_response_config *all =
-        api_alloc(d->rq, (size_t)(d->out->n_configs + n), sizeof *all);
-    for (int i = 0; i < d->out->n_configs; i++) {
-        all[i] = d->out->configs[i];
-    }
-    d->out->configs = all;
+    struct describe_configs_response_config *all = grow(d, n);
     for (int i = 0; i < n; i++) {
         const struct config_key *key = config_store_key(set[i].name);
         if (key != NULL && asked_for(d->resource, set[i].name)) {
@@ -310,6 +360,7 @@ static void describe_broker(struct describe *d)
         return;
     }
     describe_all(d, CONFIG_BROKER, NULL);
+    describe_groups_claims(d);
     describe_stores(d, (node_id)id);
 }
 

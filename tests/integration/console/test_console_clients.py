@@ -114,6 +114,7 @@ def test_a_limited_user_sees_no_other_topic(cluster: ConsoleCluster) -> None:
         ("user delete tc-shop", {HOSTILE, "second"}),
         ("acl remove tc-shop write topic:tc.a", {HOSTILE}),
         ("acl remove tc-shop write topic:tc.b", set()),
+        ("acl deny tc-shop write topic:tc.b", {"second"}),
         ("apply -f - --prune topics --prefix tc.b", {"second"}),
     ],
 )

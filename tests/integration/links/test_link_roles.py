@@ -108,10 +108,24 @@ def test_roles_survive_a_backup(build: str, port: int, tmp_path: Path) -> None:
     with secured(build, port) as source, secured(build, port + 10) as target:
         add_roles(source, "bills")
         create_users(source)
-        source.run(f"backup create {tmp_path}")
-        target.run(f"backup restore {tmp_path} --topic bills --as copy")
+        source.run(f"backup create {tmp_path}/all")
+        target.run(f"backup restore {tmp_path}/all --topic bills --as copy")
         assert stored(target) == set()
-        result = target.json(f"backup restore {tmp_path}")
+        source.run("role add admins root --yes")
+        source.run(f"backup create {tmp_path}/more")
+        target.run("role add billing bob")
+        target.run("acl allow Role:billing read topic:secrets")
+        warnings = target.run(f"backup restore {tmp_path}/more --dry-run").stderr
+        assert "makes User:root a super user" in warnings and "read no groups" in warnings
+        assert "members of role billing also get its ACLs" in warnings
+        target.run("role remove billing bob")
+        risks = target.json(f"backup restore {tmp_path}/more --dry-run")["risks"]
+        assert "allow read topic:secrets" in str(risks)
+        target.run("role delete billing --yes")
+        source.run("role delete admins --yes")
+
+        result = target.json(f"backup restore {tmp_path}/all")
+        assert "risks" not in result
         assert (result["acls"], result["role_members"]) == (2, 4)
         assert stored(target) == stored(source)
         assert read_as(target, "ann", "bills") == "0\n1\n2\n"

@@ -571,6 +571,9 @@ START_TEST(test_a_client__is_affected_through_its_roles)
     const struct acl own = stored(on_t(ACL_ALLOW, "User:ann"));
     ck_assert_int_eq(n_affected("remove-acl", ann), 0);
     ck_assert_int_eq(n_affected("remove-acl", own), 0);
+    ck_assert_int_eq(n_affected("add-acl", on_t(ACL_DENY, "User:ann")), 1);
+    ck_assert_int_eq(n_affected("add-acl", on_t(ACL_DENY, "User:*")), 1);
+    ck_assert_int_eq(n_affected("add-acl", on_t(ACL_DENY, "User:bob")), 0);
     ck_assert_int_lt(response->clients_gap.n, 0);
     stored(member("r", "Group:g"));
     ck_assert_int_eq(n_affected("remove-acl", own), 0);

@@ -1,6 +1,7 @@
 #include "tools/commands/apply/apply.h"
 
 #include "config/replication_factor.h"
+#include "metadata/security/roles.h"
 #include "tools/client/request.h"
 #include "tools/commands/apply/capacity.h"
 #include "tools/commands/apply/execute.h"
@@ -9,6 +10,7 @@
 #include "tools/commands/apply/preview.h"
 #include "tools/commands/apply/schemas.h"
 #include "tools/query/risks.h"
+#include "tools/query/role_support.h"
 
 #define ATTEMPTS_MAX 5
 
@@ -314,11 +316,28 @@ static int summarize(const struct apply *a, int status)
 }
 
 /* ---- applying ------------------------------------------------------------ */
+static bool adds_group_member(const struct diff *d)
+{
+    for (enum diff_action a = DIFF_ACLS_BEGIN; a < DIFF_ACLS_END; a++) {
+        for (size_t i = 0; i < diff_count(d, a); i++) {
+            const struct spec_item *item = diff_at(d, a, i)->wanted;
+            if (item != NULL && item->kind == SPEC_ROLE &&
+                principal_name(item->acl.principal, PRINCIPAL_GROUP) != NULL) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 static int apply_diff(struct apply *a, struct diff *d)
 {
     int status = lockout_check(a->cli, d);
     if (status == EXIT_DONE) {
         status = show_diff(a, d);
+    }
+    if (status == EXIT_DONE && !a->started && adds_group_member(d)) {
+        role_warn_of_groups(a->cli);
     }
     if (status != EXIT_DONE || cli_has(a->cli, "check")) {
         return status;

@@ -2,48 +2,17 @@
 
 #include <strings.h>
 
-#include "base/mem.h"
 #include "metadata/security/roles.h"
-#include "net/api/authorizer.h"
 #include "tools/client/bearer.h"
 #include "tools/client/properties.h"
 #include "tools/commands/apply/access_order.h"
-#include "tools/commands/security/acl_command.h"
+#include "tools/commands/security/access_trial.h"
 
 /* The ACLs before the first request, and after each of those that change them.
  */
 #define STATES (DIFF_ACLS_END - DIFF_ACLS_BEGIN + 1)
 #define IN_TWO_RUNS \
     "Change the members of roles in one run, and their ACLs in another."
-
-/* The client knows neither the address that brokers see, nor the user and the
- * groups to which they map a certificate or token. So each identity that an ACL
- * on the cluster or a membership names is tried. */
-struct trial {
-    const char *user; /* NULL if it is unknown */
-    bool has_groups;  /* the caller has a token, and some role has a group */
-    struct acl_settings settings;
-    /* Only the ACLs on the cluster, and the memberships that matter to them. */
-    struct acls states[STATES];
-    bool some_lose, some_keep;
-    bool lose_at_end; /* not only between two requests */
-};
-
-/* The operations on the cluster that applying a file needs. */
-static const enum acl_operation needed[] = {ACL_ALTER, ACL_DESCRIBE,
-                                            ACL_DESCRIBE_CONFIGS};
-#define N_NEEDED (sizeof needed / sizeof *needed)
-#define ALL_NEEDED ((1U << N_NEEDED) - 1)
-
-/* The name of a PLAIN or SCRAM login, or NULL. */
-static const char *login_name(const struct cli *cli)
-{
-    const char *mechanism = client_mechanism(cli);
-    return strcasecmp(mechanism, "PLAIN") == 0 ||
-                   strncasecmp(mechanism, "SCRAM", 5) == 0
-               ? client_property(cli, "sasl.username", NULL)
-               : NULL;
-}
 
 static void check_login(const struct cli *cli, struct diff_step *step)
 {
@@ -67,110 +36,6 @@ static void check_login(const struct cli *cli, struct diff_step *step)
     }
 }
 
-struct identity {
-    const char *user, *host;
-    struct name_list groups;
-};
-
-/* One bit for each needed operation. */
-struct access {
-    unsigned allowed, denied; /* denied: by a Deny ACL */
-    bool super;
-};
-
-static bool is_super(const struct trial *t, struct wire_str user,
-                     struct name_list roles)
-{
-    return t->settings.super_users != NULL &&
-           authorizer_is_super(t->settings.super_users, user, roles);
-}
-
-static struct access access_of(const struct trial *t, const struct acls *acls,
-                               const struct identity *who)
-{
-    struct arena arena = {0};
-    struct acl_question q = {.user = wire_str_of(who->user),
-                             .host = who->host,
-                             .resource = ACL_CLUSTER,
-                             .name = WIRE_STR(ACL_CLUSTER_NAME),
-                             .allow_without = t->settings.allow_without};
-    q.roles = roles_resolve(acls, q.user, who->groups, &arena);
-    struct access a = {.super = is_super(t, q.user, q.roles)};
-    for (size_t i = 0; i < N_NEEDED; i++) {
-        q.operation = needed[i];
-        const struct acl_decision d = acls_decide(acls, &q);
-        a.allowed |= (unsigned)(a.super || d.allowed) << i;
-        a.denied |= (unsigned)(!a.super && !d.allowed && d.by != NULL) << i;
-    }
-    arena_free(&arena);
-    return a;
-}
-
-/* A token's other groups may supply what an identity lacks, or deny what it
- * has. So with groups, every loss of a part counts. */
-static bool loses(const struct trial *t, struct access from, struct access to)
-{
-    return t->has_groups
-               ? (from.allowed & ~to.allowed) != 0 ||
-                     (to.denied & ~from.denied) != 0 ||
-                     (from.super && !to.super)
-               : from.allowed == ALL_NEEDED && to.allowed != ALL_NEEDED;
-}
-
-/* A role's own principal stands for a user that no ACL names. */
-static void try_identity(struct trial *t, const char *principal,
-                         const char *network)
-{
-    char host[INET6_ADDRSTRLEN];
-    const char *user = principal_name(principal, PRINCIPAL_USER);
-    const char *group = principal_name(principal, PRINCIPAL_GROUP);
-    struct identity who = {.user = t->user != NULL ? t->user
-                                   : user != NULL  ? user
-                                                   : "*",
-                           .host = host};
-    snprintf(host, sizeof host, "%.*s", (int)strcspn(network, "/"), network);
-    if (t->has_groups && group != NULL && group[0] != '\0') {
-        who.groups = (struct name_list){group, strlen(group) + 1};
-    }
-    const struct access first = access_of(t, &t->states[0], &who);
-    bool lost = false, lost_last = false;
-    for (int i = 1; i < STATES; i++) {
-        lost_last = loses(t, first, access_of(t, &t->states[i], &who));
-        lost |= lost_last;
-    }
-    t->some_lose |= lost;
-    t->lose_at_end |= lost_last;
-    t->some_keep |= !lost && first.allowed == ALL_NEEDED;
-}
-
-static void try_members(struct trial *t, const char *network)
-{
-    for (int state = 0; t->user == NULL && state < STATES;
-         state += STATES - 1) {
-        const struct memberships *all = &t->states[state].memberships;
-        for (int i = 0; i < all->n; i++) {
-            try_identity(t, all->list[i].member, network);
-        }
-    }
-}
-
-static void try_identities(struct trial *t)
-{
-    json_t *hosts = json_object();
-    try_identity(t, "User:*", "*");
-    for (int state = 0; state < STATES; state += STATES - 1) {
-        for (int i = 0; i < t->states[state].n; i++) {
-            const struct acl *acl = &t->states[state].list[i];
-            try_identity(t, acl->principal, acl->host);
-            if (json_object_get(hosts, acl->host) == NULL) {
-                json_object_set_new_nocheck(hosts, acl->host, json_true());
-                try_members(t, acl->host);
-            }
-        }
-    }
-    json_decref(hosts);
-}
-
 /* ---- the states ---------------------------------------------------------- */
 /* Adds the roles that have an ACL on the cluster to a set. */
 static void add_cluster_roles(json_t *roles, const struct spec *s)
@@ -183,7 +48,7 @@ static void add_cluster_roles(json_t *roles, const struct spec *s)
     }
 }
 
-static bool matters(const struct trial *t, const struct diff *d,
+static bool matters(const struct access_trial *t, const struct diff *d,
                     const json_t *cluster_roles, const struct spec_item *item)
 {
     if (item->kind == SPEC_ACL) {
@@ -192,12 +57,11 @@ static bool matters(const struct trial *t, const struct diff *d,
     const char *role = spec_role(item);
     return d->current->no_roles == NULL &&
            (json_object_get(cluster_roles, role) != NULL ||
-            is_super(t, WIRE_NULL_STR,
-                     (struct name_list){role, strlen(role) + 1}));
+            access_trial_is_super(t, role));
 }
 
 /* Adds or removes the item from the state `first` on. */
-static void change_states(struct trial *t, int first,
+static void change_states(struct access_trial *t, int first,
                           const struct spec_item *item, bool adds)
 {
     for (int i = first; i < STATES; i++) {
@@ -209,7 +73,7 @@ static void change_states(struct trial *t, int first,
 }
 
 /* Builds the states, and returns the last step that changes one. */
-static struct diff_step *collect(struct trial *t, const struct diff *d)
+static struct diff_step *collect(struct access_trial *t, const struct diff *d)
 {
     struct diff_step *last = NULL;
     json_t *roles = json_object();
@@ -252,7 +116,8 @@ static bool may_lock_out(const struct diff *d)
     return false;
 }
 
-static void judge(const struct trial *t, struct diff *d, struct diff_step *step)
+static void judge(const struct access_trial *t, struct diff *d,
+                  struct diff_step *step)
 {
     const char *changes = d->changes_members
                               ? "The changes to roles and ACLs"
@@ -277,12 +142,13 @@ static void judge(const struct trial *t, struct diff *d, struct diff_step *step)
     }
 }
 
-static void check_access(const struct cli *cli, struct trial *t, struct diff *d)
+static void check_access(const struct cli *cli, struct access_trial *t,
+                         struct diff *d)
 {
     struct diff_step *step = collect(t, d);
     t->has_groups &= bearer_is_configured(cli);
     if (step != NULL) {
-        try_identities(t);
+        access_trial_run(t);
         judge(t, d, step);
     }
     step = t->settings.allow_without ? access_order_uncovered(d) : NULL;
@@ -295,10 +161,8 @@ static void check_access(const struct cli *cli, struct trial *t, struct diff *d)
 
 int lockout_check(const struct cli *cli, struct diff *d)
 {
-    const char *login = login_name(cli);
-    struct trial t = {.user = client_uses_sasl(cli) || client_uses_tls(cli)
-                                  ? login
-                                  : "ANONYMOUS"};
+    const char *login = access_trial_login(cli);
+    struct access_trial t = access_trial_new(cli, PURPOSE_APPLY, STATES);
     int status = EXIT_DONE;
     for (size_t i = 0; login != NULL && i < diff_count(d, DIFF_SET_USER); i++) {
         if (strcmp(diff_at(d, DIFF_SET_USER, i)->item->name, login) == 0) {
@@ -308,9 +172,6 @@ int lockout_check(const struct cli *cli, struct diff *d)
     if (may_lock_out(d) && acl_read_settings(cli, &t.settings, &status)) {
         check_access(cli, &t, d);
     }
-    mem_free(t.settings.super_users);
-    for (int i = 0; i < STATES; i++) {
-        acls_clear(&t.states[i]);
-    }
+    access_trial_free(&t);
     return status;
 }

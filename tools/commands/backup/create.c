@@ -31,11 +31,9 @@ const struct cli_option backup_create_options[] = {
     {0}};
 const char backup_create_more[] =
     "Adds a snapshot to DIR on this machine, with committed records and their\n"
-    "offsets, topic settings, group offsets, ACLs, users and quotas. A "
-    "transaction\n"
-    "is in it completely or not at all. Running the command again copies only "
-    "what\n"
-    "is new, and resumes an interrupted backup. DIR may be "
+    "offsets, topic settings, group offsets, ACLs, roles, users and quotas. A\n"
+    "transaction is in it completely or not at all. Running the command again\n"
+    "copies only what is new, and resumes an interrupted backup. DIR may be\n"
     "s3://BUCKET/PREFIX.\n";
 
 static const char permissions[] =

@@ -37,7 +37,9 @@ const char backup_restore_more[] =
     "Creates the topics, with their records at the original offsets, and the\n"
     "offsets and settings of their groups. Without --topic it also adds "
     "users,\n"
-    "quotas, ACLs and the settings of all other groups.\n"
+    "quotas, ACLs, the members of roles and the settings of all other groups.\n"
+    "Members get the ACLs that their roles have in this cluster, and become\n"
+    "super users if its super.users lists the role. --dry-run warns of both.\n"
     "It never overwrites a topic, a user or a quota. It exits with 4 if a\n"
     "record's schema id is missing in the cluster, or names another schema.\n"
     "A topic is read-only until it is complete. To resume an interrupted\n"
@@ -391,6 +393,7 @@ static void print_result(const struct restore *r, bool dry_run)
     json_object_set_new(result, "offsets_after_snapshot",
                         json_integer(r->newer_offsets));
     json_object_set_new(result, "role_members", json_integer(r->role_members));
+    risks_attach(result, risks_of_all(&r->member_risks));
     if (cli_output(r->brokers.cli) == OUTPUT_JSON) {
         output_json(result);
     } else {
@@ -463,6 +466,9 @@ static int run(struct restore *r, const struct cli *cli)
     }
     warn_of_retention(r);
     restore_show_risks(r);
+    if (!cli_has(cli, "topic")) {
+        restore_show_member_risks(r);
+    }
     if (!dry_run && !run_steps(r)) {
         return cli_fail(cli, r->brokers.status,
                         "The restore of snapshot %" PRId64
@@ -503,6 +509,7 @@ int backup_restore_run(struct cli *cli)
     HASH_CLEAR(by_id, r.by_id);
     json_decref(r.skipped_offsets);
     risks_free(&r.risks);
+    risks_free(&r.member_risks);
     brokers_close(&r.brokers);
     tier_objects_close(&r.tier);
     directory_close(&r.directory);

@@ -47,8 +47,9 @@ struct restore {
     json_t *skipped_offsets;
     /* The snapshot's groups that have settings, by name. */
     struct name_table group_settings;
-    struct risk_preview risks; /* a change for each topic, or none */
-    bool incomplete;           /* something was skipped, and reported */
+    struct risk_preview risks;        /* a change for each topic, or none */
+    struct risk_preview member_risks; /* one for each new member of a role */
+    bool incomplete;                  /* something was skipped, and reported */
 };
 
 /* restore.c */
@@ -75,6 +76,9 @@ bool restore_settings(struct restore *r);
 /* Fails if the cluster could not enforce the snapshot's roles, and warns of
  * ACLs whose meaning would change. Call before anything is restored. */
 bool restore_check_roles(struct restore *r);
+/* Warns of the access that the new members of roles get in this cluster, and
+ * sets `member_risks`. */
+void restore_show_member_risks(struct restore *r);
 /* Restores the ACLs and the members of roles. */
 bool restore_acls(struct restore *r);
 

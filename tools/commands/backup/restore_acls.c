@@ -2,6 +2,7 @@
 #include "metadata/security/roles.h"
 #include "net/api/security/acl_wire.h"
 #include "tools/commands/backup/restore.h"
+#include "tools/query/role_support.h"
 
 /* Denials and the members to whom they apply come before grants, so an
  * interruption allows nothing extra. ACLs of the cluster come last, because
@@ -89,6 +90,64 @@ bool restore_check_roles(struct restore *r)
     }
     warn_of_changed_meaning(r);
     return true;
+}
+
+/* Warns of each role in `joined` that has ACLs only in the cluster. The preview
+ * covers the roles that have no members there. */
+static void warn_of_other_acls(const struct cli *cli, json_t *joined,
+                               const struct acls *stored,
+                               const struct acls *restored)
+{
+    struct arena arena = {0};
+    for (int i = 0; i < stored->n; i++) {
+        const struct acl *acl = &stored->list[i];
+        if (json_object_get(joined, acl->principal) == NULL ||
+            acls_have(restored, acl)) {
+            continue;
+        }
+        json_object_del(joined, acl->principal);
+        if (risk_role_of(stored, acl->principal).n_members > 0) {
+            cli_fail(cli, EXIT_DONE,
+                     "Warning: The restored members of role %s also get its "
+                     "ACLs in this cluster, which differ from the snapshot's. "
+                     "See `flotilla role describe %s`.",
+                     principal_name(acl->principal, PRINCIPAL_ROLE),
+                     output_word(&arena, acl->principal));
+        }
+    }
+    arena_free(&arena);
+}
+
+void restore_show_member_risks(struct restore *r)
+{
+    const struct cli *cli = r->brokers.cli;
+    const struct backup_manifest *m = &r->manifest;
+    struct acls stored = {0}, restored = {0};
+    bool has_groups = false;
+    if (!m->has_members) {
+        return;
+    }
+    json_t *joined = json_object();
+    client_restart_timeout();
+    (void)role_try_acls(cli, acl_describe_request(NULL), &stored);
+    for (int32_t i = 0; i < m->n_acls; i++) {
+        const struct acl acl = manifest_acl(&m->acls[i], &r->arena);
+        acls_add(&restored, &acl);
+        if (rank_of(m, &acl) == RANK_MEMBER && !acls_have(&stored, &acl)) {
+            risks_add_acl(&r->member_risks, PREVIEW_ADD_ACL, &acl);
+            json_object_set_new_nocheck(joined, acl.name, json_true());
+            has_groups |=
+                principal_name(acl.principal, PRINCIPAL_GROUP) != NULL;
+        }
+    }
+    risks_show(cli, &r->member_risks);
+    warn_of_other_acls(cli, joined, &stored, &restored);
+    if (has_groups) {
+        role_warn_of_groups(cli);
+    }
+    json_decref(joined);
+    acls_clear(&stored);
+    acls_clear(&restored);
 }
 
 /* Returns the number of ACLs in `out`, and of the memberships among them in

@@ -22,6 +22,7 @@
 #include "tools/client/request.h"
 #include "tools/cli/output.h"
 #include "tools/cli/row.h"
+#include "tools/commands/security/user_command.h"
 #include "tools/query/configs.h"
 #include "tools/query/permissions.h"
 #include "tools/query/risks.h"
@@ -33,7 +34,12 @@
             "client address, or a network such as 10.0.0.0/8 (default *: any)" \
     }
 const struct cli_option acl_options[] = {
-    CLI_CLIENT_OPTIONS, FROM_OPTION, CLI_OUTPUT_OPTION, CLI_WAIT_OPTION, {0}};
+    CLI_CLIENT_OPTIONS,
+    FROM_OPTION,
+    {"dry-run", 0, NULL, "show what would be added, and change nothing"},
+    CLI_OUTPUT_OPTION,
+    CLI_WAIT_OPTION,
+    {0}};
 const struct cli_option acl_remove_options[] = {
     CLI_CLIENT_OPTIONS,
     FROM_OPTION,
@@ -54,15 +60,17 @@ const struct cli_option acl_test_options[] = {
     CLI_OUTPUT_OPTION,
     CLI_WAIT_OPTION,
     {0}};
-#define WORDS                                                                 \
-    "USER is a name, Role:NAME for a role's members, or '*' for everyone.\n"  \
-    "OPERATION is read, write, create, delete, alter, describe,\n"            \
-    "describe-configs, alter-configs, cluster-action, idempotent-write or "   \
-    "all;\n"                                                                  \
-    "Kafka's spellings, such as DescribeConfigs, work too.\n"                 \
-    "RESOURCE is topic:NAME, group:NAME, transactional-id:NAME or cluster.\n" \
+#define OPERATIONS                                                 \
+    "OPERATION is read, write, create, delete, alter, describe,\n" \
+    "describe-configs, alter-configs, cluster-action"
+#define RESOURCES                                             \
+    "Kafka's spellings, such as DescribeConfigs, work too.\n" \
+    "RESOURCE is topic:NAME, group:NAME, transactional-id:NAME or cluster.\n"
+#define USERS \
+    "USER is a name, Role:NAME for a role's members, or '*' for everyone.\n"
+const char acl_more[] = USERS OPERATIONS
+    ", idempotent-write or all;\n" RESOURCES
     "A NAME that ends with * is a prefix.\n"
-const char acl_more[] = WORDS
     "A deny overrides any allow. If `acl list` shows two deny ACLs alike,\n"
     "`acl remove` removes only the one that has a warning.\n"
     "Examples:\n"
@@ -70,7 +78,8 @@ const char acl_more[] = WORDS
     "  flotilla acl allow alice read 'group:shop-*' --from 10.0.0.0/8\n"
     "  flotilla acl allow Role:billing read 'topic:billing.*'\n"
     "  flotilla acl remove alice write topic:orders\n";
-const char acl_test_more[] = WORDS
+const char acl_test_more[] = USERS OPERATIONS
+    " or idempotent-write;\n" RESOURCES
     "The exit status is 0 if the operation is allowed, and 1 if not.\n"
     "If a role decides, the result names it and the user's membership.\n"
     "Examples:\n"
@@ -163,6 +172,14 @@ static bool call(const struct cli *cli, int16_t api, const void *request,
                       request, answer, response, status);
 }
 
+static bool describe_all(const struct cli *cli, const char *principal,
+                         struct describe_acls_response *response, int *status)
+{
+    const struct describe_acls_request request =
+        acl_describe_request(principal);
+    return call(cli, API_DESCRIBE_ACLS, &request, NULL, response, status);
+}
+
 static int print_rejection(const struct cli *cli, int16_t code,
                            struct wire_str message)
 {
@@ -219,16 +236,113 @@ void acl_print_rows(const struct cli *cli, json_t *rows)
 }
 
 /* ---- allow, deny --------------------------------------------------------- */
-static int warn_without_roles(const struct cli *cli, const struct acl *acl)
+/* Whether the cluster is known to have an ACL that matches, or else to have
+ * none. */
+static bool finds(const struct cli *cli, struct describe_acls_request filter,
+                  bool some)
 {
-    const char *why_not = NULL;
-    int status = principal_name(acl->principal, PRINCIPAL_ROLE) != NULL
-                     ? role_support_query(cli, &why_not)
-                     : EXIT_DONE;
-    return status != EXIT_DONE || why_not == NULL
-               ? status
-               : cli_fail(cli, EXIT_DONE,
-                          "Warning: The ACL applies to nobody. %s", why_not);
+    struct acls found = {0};
+    bool as_expected =
+        role_try_acls(cli, filter, &found) && (found.n > 0) == some;
+    acls_clear(&found);
+    return as_expected;
+}
+
+static int check_role(const struct cli *cli, const struct acl *acl,
+                      const char *role)
+{
+    const char *why_not;
+    int status = role_support_query(cli, &why_not);
+    if (status != EXIT_DONE) {
+        return status;
+    }
+    if (why_not != NULL) {
+        return cli_fail(cli, EXIT_DONE,
+                        "Warning: The ACL applies to nobody. %s", why_not);
+    }
+    if (!finds(cli, role_memberships_filter(acl->principal, NULL), false)) {
+        return EXIT_DONE;
+    }
+    return acl->permission == ACL_DENY
+               ? cli_fail(cli, EXIT_DONE,
+                          "Warning: Role %s has no members, so this ACL denies "
+                          "nobody. Check the name with `flotilla role list`.",
+                          role)
+               : cli_fail(cli, EXIT_DONE, "Role %s has no members yet.", role);
+}
+
+/* Warns of a role's name without its prefix. A user without a password may
+ * still exist, so a membership also counts as a sign of one. */
+static void check_user(const struct cli *cli, const struct acl *acl,
+                       struct arena *arena)
+{
+    const char *name = acl_user(acl);
+    const char *role = arena_printf(arena, PRINCIPAL_ROLE "%s", name);
+    if (strcmp(name, cli_argument(cli, 0)) == 0 &&
+        (finds(cli, role_memberships_filter(role, NULL), true) ||
+         finds(cli, acl_describe_request(role), true)) &&
+        finds(cli, role_memberships_filter(NULL, acl->principal), false) &&
+        user_is_absent(cli, name) && role_support_try(cli)) {
+        cli_fail(cli, EXIT_DONE,
+                 "Warning: This ACL is for a user named %s, and not for the "
+                 "role of that name. For the role, specify %s.",
+                 name, role);
+    }
+}
+
+static int create(const struct cli *cli, const struct acl *acl)
+{
+    struct create_acls_request_creation creation = acl_to_wire(acl);
+    const struct create_acls_request in = {&creation, 1};
+    struct create_acls_response r;
+    int status;
+    if (!call(cli, API_CREATE_ACLS, &in, NULL, &r, &status)) {
+        return status;
+    }
+    if (r.n_results != 1) {
+        return cli_fail(cli, EXIT_FAILED,
+                        "The broker's CreateAcls response is incomplete. Check "
+                        "the result with `flotilla acl list`.");
+    }
+    return r.results->error_code != 0
+               ? print_rejection(cli, r.results->error_code,
+                                 r.results->error_message)
+               : EXIT_DONE;
+}
+
+/* Fails as `create` would without an authorizer, or without permission. */
+static int dry_create(const struct cli *cli, const struct acl *acl)
+{
+    struct describe_acls_response r;
+    int status;
+    if (!describe_all(cli, acl->principal, &r, &status)) {
+        return status;
+    }
+    return r.error_code == KAFKA_SECURITY_DISABLED
+               ? print_rejection(cli, r.error_code, r.error_message)
+               : permissions_to_alter(cli, EXIT_FAILED);
+}
+
+static int preview_and_create(const struct cli *cli, const struct acl *acl)
+{
+    struct risk_preview preview = {0};
+    bool dry = cli_has(cli, "dry-run");
+    if (acl->permission == ACL_DENY && acl->resource == ACL_TOPIC) {
+        risks_add_acl(&preview, PREVIEW_ADD_ACL, acl);
+        risks_show(cli, &preview);
+    }
+    int status = dry ? dry_create(cli, acl) : create(cli, acl);
+    if (status == EXIT_DONE) {
+        json_t *rows = json_pack("[o]", acl_row(acl));
+        risks_attach_clients(json_array_get(rows, 0), preview.results);
+        acl_print_rows(cli, rows);
+        json_decref(rows);
+    }
+    if (status == EXIT_DONE && dry) {
+        cli_fail(cli, EXIT_DONE, "Nothing was added (--dry-run).");
+    }
+    risks_free(&preview);
+    return status;
 }
 
 static int add(struct cli *cli, enum acl_permission permission)
@@ -236,32 +350,21 @@ static int add(struct cli *cli, enum acl_permission permission)
     struct arena arena = {0};
     struct acl acl = read_acl(cli, &arena);
     acl.permission = (uint8_t)permission;
-    struct create_acls_request_creation creation = acl_to_wire(&acl);
-    struct create_acls_request request = {.creations = &creation,
-                                          .n_creations = 1};
-    struct create_acls_response response;
-    int status = warn_without_roles(cli, &acl);
+    const char *role = principal_name(acl.principal, PRINCIPAL_ROLE);
     const char *warning = acl_warning(&acl, &arena);
+    int status;
     if (warning != NULL) {
         cli_fail(cli, EXIT_DONE,
                  "%s Use `flotilla acl test` to check the user's permissions.",
                  warning);
     }
-    if (status == EXIT_DONE &&
-        call(cli, API_CREATE_ACLS, &request, NULL, &response, &status)) {
-        if (response.n_results != 1) {
-            status = cli_fail(cli, EXIT_FAILED,
-                              "The broker's CreateAcls response is incomplete. "
-                              "Check the result with `flotilla acl list`.");
-        } else if (response.results[0].error_code != 0) {
-            status = print_rejection(cli, response.results[0].error_code,
-                                     response.results[0].error_message);
-        } else {
-            json_t *rows = json_array();
-            json_array_append_new(rows, acl_row(&acl));
-            acl_print_rows(cli, rows);
-            json_decref(rows);
-        }
+    if (role != NULL) {
+        status = check_role(cli, &acl, role);
+    } else if (client_meet(cli, &status)) {
+        check_user(cli, &acl, &arena);
+    }
+    if (status == EXIT_DONE) {
+        status = preview_and_create(cli, &acl);
     }
     arena_free(&arena);
     return status;
@@ -430,7 +533,11 @@ int acl_remove_run(struct cli *cli)
     typed.permission = ACL_ALLOW;
     struct acl literal = typed;
     literal.principal = meant.principal;
+    const char *no_roles = "";
     if (acl_is_membership(&typed) || acl_is_membership(&literal)) {
+        x.status = role_support_query(cli, &no_roles);
+    }
+    if (no_roles == NULL) {
         cli_usage(cli,
                   "This is the membership of a role. Remove it with `flotilla "
                   "role remove`.");
@@ -456,21 +563,6 @@ int acl_remove_run(struct cli *cli)
 }
 
 /* ---- list ---------------------------------------------------------------- */
-static bool describe_all(const struct cli *cli, const char *principal,
-                         struct describe_acls_response *response, int *status)
-{
-    const struct describe_acls_request request =
-        acl_describe_request(principal);
-    return call(cli, API_DESCRIBE_ACLS, &request, NULL, response, status);
-}
-
-static void add_row(void *arg, const struct acl *acl)
-{
-    if (!acl_is_membership(acl)) {
-        json_array_append_new(arg, acl_row(acl));
-    }
-}
-
 static void add_acl(void *arg, const struct acl *acl)
 {
     acls_add(arg, acl);
@@ -492,6 +584,40 @@ bool acl_read_all(const struct cli *cli, struct acls *out, int *status)
     return true;
 }
 
+struct listing {
+    json_t *all, *ordinary; /* the latter has no memberships */
+};
+
+static void add_row(void *arg, const struct acl *acl)
+{
+    const struct listing *rows = arg;
+    json_t *row = acl_row(acl);
+    if (!acl_is_membership(acl)) {
+        json_array_append(rows->ordinary, row);
+    }
+    json_array_append_new(rows->all, row);
+}
+
+/* In a cluster without roles, a membership is an ordinary ACL. */
+static int print_list(const struct cli *cli,
+                      const struct describe_acls_response *r,
+                      struct arena *arena)
+{
+    json_t *all = json_array(), *ordinary = json_array();
+    const char *no_roles = NULL;
+    int status = EXIT_DONE;
+    acl_each_described(r, arena, add_row, &(struct listing){all, ordinary});
+    if (json_array_size(all) > json_array_size(ordinary)) {
+        status = role_support_query(cli, &no_roles);
+    }
+    if (status == EXIT_DONE) {
+        acl_print_rows(cli, no_roles != NULL ? all : ordinary);
+    }
+    json_decref(all);
+    json_decref(ordinary);
+    return status;
+}
+
 int acl_list_run(struct cli *cli)
 {
     struct arena arena = {0};
@@ -510,10 +636,7 @@ int acl_list_run(struct cli *cli)
             status = print_rejection(cli, response.error_code,
                                      response.error_message);
         } else {
-            json_t *rows = json_array();
-            acl_each_described(&response, &arena, add_row, rows);
-            acl_print_rows(cli, rows);
-            json_decref(rows);
+            status = print_list(cli, &response, &arena);
         }
     }
     arena_free(&arena);
@@ -526,7 +649,8 @@ int acl_list_run(struct cli *cli)
 
 static const char *take_settings(const struct cli *cli,
                                  const struct rd_kafka_metadata_broker *broker,
-                                 struct arena *a, struct acl_settings *out)
+                                 int timeout_ms, struct arena *a,
+                                 struct acl_settings *out)
 {
     char address[ADDRESS_TEXT_SIZE];
     struct wire_str keys[] = {WIRE_STR(SUPER), WIRE_STR(WITHOUT)};
@@ -538,6 +662,7 @@ static const char *take_settings(const struct cli *cli,
     struct describe_configs_response r;
     const struct client_request call = {.cli = cli,
                                         .address = address,
+                                        .timeout_ms = timeout_ms,
                                         .api = API_DESCRIBE_CONFIGS,
                                         .version = 1};
     address_write(broker->host, broker->port, address);
@@ -559,12 +684,16 @@ static const char *take_settings(const struct cli *cli,
 static bool read_settings(const struct cli *cli, struct acl_settings *out,
                           bool optional, int *status)
 {
-    const struct rd_kafka_metadata *m = client_metadata(cli, status);
+    const struct rd_kafka_metadata *m =
+        optional ? client_try_metadata(cli, client_lookup_ms(cli))
+                 : client_metadata(cli, status);
     const char *problem = "no broker is listed";
     struct arena arena = {0};
     memset(out, 0, sizeof *out);
     for (int i = 0; m != NULL && problem != NULL && i < m->broker_cnt; i++) {
-        problem = take_settings(cli, &m->brokers[i], &arena, out);
+        problem =
+            take_settings(cli, &m->brokers[i],
+                          optional ? client_lookup_ms(cli) : 0, &arena, out);
     }
     if (m != NULL && problem != NULL && !optional) {
         *status = cli_fail(
@@ -711,6 +840,25 @@ static struct name_list read_groups(const struct cli *cli, struct arena *arena)
     return groups;
 }
 
+/* Commas are normal in a name with "=", and in one that a role has. */
+static void warn_of_groups(const struct cli *cli, const struct acls *acls,
+                           struct name_list groups, struct arena *arena)
+{
+    const struct name_list named = roles_named_groups(acls, groups, arena);
+    for (const char *g = NULL; (g = name_list_next(groups, g)) != NULL;) {
+        if (strchr(g, ',') != NULL && strchr(g, '=') == NULL &&
+            !name_list_has(named, g)) {
+            cli_fail(cli, EXIT_DONE,
+                     "Warning: \"%s\" is tested as one group. Repeat --group "
+                     "for each group.",
+                     g);
+        }
+    }
+    if (groups.size > 0) {
+        role_warn_of_groups(cli);
+    }
+}
+
 /* Role:NAME stands for a member that has no ACLs of its own. */
 static int resolve_roles(const struct cli *cli, const struct acls *acls,
                          struct wire_str user, struct subject *s,
@@ -843,6 +991,7 @@ int acl_test_run(struct cli *cli)
         status = resolve_roles(cli, &acls, q.user, &s, &arena);
     }
     if (status == EXIT_DONE) {
+        warn_of_groups(cli, &acls, s.groups, &arena);
         q.roles = s.roles;
         q.allow_without = settings.allow_without;
         status = decide(

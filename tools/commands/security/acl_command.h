@@ -4,9 +4,7 @@
 
 #include "metadata/security/acl.h"
 #include "tools/cli/output.h"
-
-/* The first version of the ACL requests that has the memberships of roles. */
-#define ACL_API_VERSION 3
+#include "tools/query/role_support.h"
 
 extern const struct cli_option acl_options[];
 extern const struct cli_option acl_remove_options[];

@@ -12,8 +12,9 @@
 #include "net/api/security/acl_wire.h"
 #include "schema/delete_acls.h"
 #include "tools/cli/row.h"
+#include "tools/client/bearer.h"
 #include "tools/client/request.h"
-#include "tools/commands/security/acl_command.h"
+#include "tools/commands/security/access_trial.h"
 #include "tools/query/permissions.h"
 #include "tools/query/risks.h"
 #include "tools/query/role_support.h"
@@ -21,13 +22,14 @@
 #define NOT_CHANGED "The role was not changed"
 
 const struct cli_option role_member_options[] = {CLI_CLIENT_OPTIONS,
-                                                 CLI_UNASKED_OPTIONS,
+                                                 CLI_CONFIRM_OPTIONS,
                                                  CLI_OUTPUT_OPTION,
                                                  CLI_WAIT_OPTION,
                                                  {0}};
 #define MEMBERS                                                              \
     "A MEMBER is a user (NAME or User:NAME), or a group in an OAuth token\n" \
-    "(Group:NAME). The change also applies to open connections.\n"
+    "(Group:NAME). The change also applies to open connections. It needs\n"  \
+    "confirmation only if it may take away your permission to change roles.\n"
 const char role_add_more[] = MEMBERS
     "Members get the ACLs of Role:ROLE, which this command shows.\n"
     "Examples:\n"
@@ -206,6 +208,89 @@ static int execute(struct role_call *c, int (*send)(struct role_call *c))
                : send(c);
 }
 
+/* ---- lockouts ------------------------------------------------------------ */
+static bool is_group(const struct acl *acl)
+{
+    return acl_is_membership(acl) &&
+           principal_name(acl->principal, PRINCIPAL_GROUP) != NULL;
+}
+
+/* `cluster_roles` is the set of the roles that have an ACL on the cluster. */
+static bool matters(const struct access_trial *t, const json_t *cluster_roles,
+                    const struct acl *acl)
+{
+    return acl_is_membership(acl)
+               ? json_object_get(cluster_roles, acl->name) != NULL ||
+                     access_trial_is_super(t, membership_role(acl))
+               : acl->resource == ACL_CLUSTER;
+}
+
+/* Returns false if no change matters to the permissions on the cluster. */
+static bool fill_states(const struct role_call *c, bool adds,
+                        struct access_trial *t)
+{
+    json_t *roles = json_object();
+    bool changes = false;
+    for (int i = 0; i < c->stored.n; i++) {
+        if (c->stored.list[i].resource == ACL_CLUSTER) {
+            json_object_set_new_nocheck(roles, c->stored.list[i].principal,
+                                        json_true());
+        }
+    }
+    for (int i = 0; i < c->stored.n; i++) {
+        const struct acl *acl = &c->stored.list[i];
+        if (matters(t, roles, acl)) {
+            acls_add(&t->states[0], acl);
+            acls_add(&t->states[1], acl);
+            t->has_groups |= is_group(acl);
+        }
+    }
+    for (int i = n_changes(c) - 1; i >= 0; i--) {
+        if (matters(t, roles, change_at(c, i))) {
+            changes |=
+                (adds ? acls_add : acls_remove)(&t->states[1], change_at(c, i));
+            t->has_groups |= is_group(change_at(c, i));
+        }
+    }
+    t->has_groups &= bearer_is_configured(c->cli);
+    json_decref(roles);
+    return changes;
+}
+
+/* Returns whether it has warned. A user who may not read super.users is no
+ * super user, so the check also works without the brokers' settings. */
+static bool warn_of_lockout(const struct role_call *c, bool adds)
+{
+    struct access_trial t = access_trial_new(c->cli, PURPOSE_CHANGE_ROLES, 2);
+    (void)acl_try_settings(c->cli, &t.settings);
+    if (fill_states(c, adds, &t)) {
+        access_trial_run(&t);
+    }
+    bool warns = t.some_lose && role_support_try(c->cli);
+    if (warns && !t.some_keep && t.user != NULL) {
+        cli_fail(c->cli, EXIT_DONE,
+                 "Warning: This locks you out: user %s can then no longer "
+                 "change roles or ACLs.",
+                 t.user);
+    } else if (warns) {
+        cli_fail(
+            c->cli, EXIT_DONE,
+            "Warning: This may lock out an administrator, who may be you.");
+    }
+    access_trial_free(&t);
+    return warns;
+}
+
+static int change_members(struct role_call *c, bool adds)
+{
+    show_risks(c, adds ? PREVIEW_ADD_ACL : PREVIEW_REMOVE_ACL);
+    if (warn_of_lockout(c, adds) &&
+        !cli_confirmed(c->cli, "Change the members of role %s?", c->name)) {
+        return EXIT_REFUSED;
+    }
+    return execute(c, adds ? create_all : delete_all);
+}
+
 /* ---- output -------------------------------------------------------------- */
 static json_t *acl_rows(const struct role_call *c)
 {
@@ -341,15 +426,19 @@ static int add_members(struct role_call *c)
     if (status != EXIT_DONE || !acl_read_all(c->cli, &c->stored, &status)) {
         return status;
     }
+    bool has_groups = false;
     for (int i = 0; i < n_changes(c); i++) {
         const char *warning = acl_warning(change_at(c, i), &c->arena);
+        has_groups |= is_group(change_at(c, i));
         if (warning != NULL) {
             cli_fail(c->cli, EXIT_DONE, "Warning: %s", warning);
         }
     }
-    show_risks(c, PREVIEW_ADD_ACL);
+    if (has_groups) {
+        role_warn_of_groups(c->cli);
+    }
     /* Existing members are sent too, because the broker's list may be stale. */
-    status = execute(c, create_all);
+    status = change_members(c, true);
     if (status == EXIT_DONE) {
         print_added(c);
     }
@@ -398,8 +487,7 @@ int role_remove_run(struct cli *cli)
     int status;
     if (acl_read_all(cli, &c.stored, &status)) {
         read_members(&c);
-        show_risks(&c, PREVIEW_REMOVE_ACL);
-        status = execute(&c, delete_all);
+        status = change_members(&c, false);
         status = status == EXIT_DONE ? print_removed(&c) : status;
     }
     call_free(&c);
@@ -446,6 +534,9 @@ int role_list_run(struct cli *cli)
     cli_output(cli);
     if (acl_read_all(cli, &acls, &status)) {
         json_t *rows = role_rows(&acls);
+        if (cli_output(cli) != OUTPUT_JSON) {
+            output_lists_as_words(rows, "members");
+        }
         output_rows_or(cli, rows, columns, "The cluster has no roles.\n");
         json_decref(rows);
         status = warn_if_ignored(cli);
@@ -550,6 +641,7 @@ static int delete_role(struct role_call *c)
     if (risks_are_needed(c->cli, &status)) {
         show_risks(c, PREVIEW_REMOVE_ACL);
     }
+    (void)warn_of_lockout(c, false);
     if (!cli_confirmed(c->cli, "Delete role %s, with %d member%s and %d ACL%s?",
                        c->name, n_members, n_members == 1 ? "" : "s", n_acls,
                        n_acls == 1 ? "" : "s")) {

@@ -9,7 +9,9 @@
 #include <unistd.h>
 
 #include "auth/scram.h"
+#include "base/mem.h"
 #include "metadata/security/roles.h"
+#include "net/api/authorizer.h"
 #include "net/api/security/acl_wire.h"
 #include "schema/alter_user_scram_credentials.h"
 #include "schema/describe_user_scram_credentials.h"
@@ -31,7 +33,8 @@ const char user_create_more[] =
     "Example:\n"
     "  pwgen 24 1 | tee alice.password | flotilla user create alice\n";
 const char user_delete_more[] =
-    "The user's open connections, ACLs and roles are not affected.\n";
+    "The user's open connections, ACLs and roles are not affected. A new user\n"
+    "with the same name gets those ACLs and roles.\n";
 
 /* ---- the password -------------------------------------------------------- */
 /* Reads a line without its terminator. False if it is missing, empty or too
@@ -133,6 +136,62 @@ static bool read_password(const struct cli *cli, const char *user,
                     user) == EXIT_DONE;
 }
 
+/* ---- roles --------------------------------------------------------------- */
+/* The roles that name the user. Finds none if they cannot be read. */
+static struct name_list try_roles(const struct cli *cli, const char *user,
+                                  struct arena *arena)
+{
+    struct acls memberships = {0};
+    const char *member = arena_printf(arena, PRINCIPAL_USER "%s", user);
+    (void)role_try_acls(cli, role_memberships_filter(NULL, member),
+                        &memberships);
+    const struct name_list none = {0},
+                           roles = roles_resolve(
+                               &memberships, wire_str_of(user), none, arena);
+    acls_clear(&memberships);
+    return roles.size > 0 && role_support_try(cli) ? roles : none;
+}
+
+/* `state` says how the user relates to the roles, such as "remains". */
+static void warn_of_roles(const struct cli *cli, const char *user,
+                          struct name_list roles, const char *state,
+                          struct arena *arena)
+{
+    const char *member = arena_printf(arena, PRINCIPAL_USER "%s", user);
+    struct acl_settings settings = {0};
+    if (roles.size > 0) {
+        (void)acl_try_settings(cli, &settings);
+    }
+    for (const char *r = NULL; (r = name_list_next(roles, r)) != NULL;) {
+        bool super = settings.super_users != NULL &&
+                     authorizer_is_super(settings.super_users, WIRE_NULL_STR,
+                                         (struct name_list){r, strlen(r) + 1});
+        bool plain = r[0] != '-' && strchr(r, ':') == NULL;
+        const char *role =
+            plain ? r : arena_printf(arena, PRINCIPAL_ROLE "%s", r);
+        cli_fail(cli, EXIT_DONE,
+                 "Warning: %s %s a member of role %s%s. To remove the "
+                 "membership, run `flotilla role remove %s %s`.",
+                 member, state, r, super ? ", which is in super.users" : "",
+                 output_word(arena, role), output_word(arena, member));
+    }
+    mem_free(settings.super_users);
+}
+
+bool user_is_absent(const struct cli *cli, const char *name)
+{
+    const struct client_request call = {
+        .cli = cli,
+        .timeout_ms = client_lookup_ms(cli),
+        .api = API_DESCRIBE_USER_SCRAM_CREDENTIALS};
+    struct describe_user_scram_credentials_request_user user = {
+        wire_str_of(name)};
+    const struct describe_user_scram_credentials_request in = {&user, 1};
+    struct describe_user_scram_credentials_response r;
+    return client_request(&call, &in, NULL, &r) && r.error_code == KAFKA_NONE &&
+           (r.n_results != 1 || r.results->n_credential_infos == 0);
+}
+
 /* ---- create -------------------------------------------------------------- */
 static void check_name(const struct cli *cli, const char *name)
 {
@@ -204,7 +263,16 @@ int user_create_run(struct cli *cli)
     }
     const struct alter_user_scram_credentials_request request = {
         .upsertions = set, .n_upsertions = MECHANISMS};
-    int status = change(cli, &request);
+    int status;
+    if (client_meet(cli, &status)) {
+        const struct name_list roles = try_roles(cli, user, &arena);
+        bool inherits = roles.size > 0 && user_is_absent(cli, user);
+        status = change(cli, &request);
+        if (status == EXIT_DONE && inherits) {
+            warn_of_roles(cli, user, roles, "is a new user, but already",
+                          &arena);
+        }
+    }
     arena_free(&arena);
     if (status == EXIT_DONE && cli_output(cli) == OUTPUT_JSON) {
         output_json_new(json_pack("{s:o, s:b}", "user", output_text(user),
@@ -296,6 +364,9 @@ static void print_users(
         {"MECHANISMS", "mechanisms", false, false},
         memberships.n > 0 ? roles : (struct output_column){0},
         {0}};
+    if (cli_output(cli) != OUTPUT_JSON) {
+        output_lists_as_words(rows, "roles");
+    }
     output_rows_or(cli, rows, columns, "The cluster has no SCRAM users.\n");
     json_decref(rows);
     acls_clear(&memberships);
@@ -374,6 +445,10 @@ int user_delete_run(struct cli *cli)
     if (risks_are_needed(cli, &status)) {
         risks_add(&preview, PREVIEW_DELETE_USER, name);
         risks_show(cli, &preview);
+        struct arena arena = {0};
+        warn_of_roles(cli, name, try_roles(cli, name, &arena), "remains",
+                      &arena);
+        arena_free(&arena);
     }
     if (!cli_confirmed(cli, "Delete user %s?", name)) {
         risks_free(&preview);

@@ -20,5 +20,8 @@ bool user_read_login(const char *user, char out[USER_PASSWORD_MAX]);
 struct alter_user_scram_credentials_request_upsertion user_upsertion(
     const char *user, enum scram_mechanism m, const char *password,
     struct arena *a);
+/* Whether the cluster is known to have no SCRAM user with this name. Prints
+ * nothing, and waits only briefly. */
+bool user_is_absent(const struct cli *cli, const char *name);
 
 #endif
