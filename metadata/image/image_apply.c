@@ -8,12 +8,20 @@
 #include "metadata/image/image_impl.h"
 #include "metadata/limits.h"
 
+/* Consecutive records that all add, or all remove, ACLs. They are applied
+ * together, because each change of the set moves much of it. */
+struct acl_run {
+    bool adds;
+    struct buffer acls; /* of struct acl, which own their strings */
+};
+
 /* What an apply works with. */
 struct applying {
     struct image *image;
     log_index index;
     image_change_fn changed;
     void *arg;
+    struct acl_run *acl_run;
 };
 
 static void changed(const struct applying *a, enum image_change_kind kind,
@@ -557,23 +565,35 @@ static void apply_config(const struct applying *a, const struct record *r)
     }
 }
 
-static void apply_acl(struct image *image, const struct record *r)
+static void end_acl_run(const struct applying *a)
 {
-    struct acl acl = {.resource = r->u.acl.resource,
-                      .pattern = r->u.acl.pattern,
-                      .operation = r->u.acl.operation,
-                      .permission = r->u.acl.permission,
-                      .name = text_copy(r->u.acl.name),
-                      .principal = text_copy(r->u.acl.principal),
-                      .host = text_copy(r->u.acl.host)};
-    if (r->u.acl.there) {
-        acls_add(&image->acls, &acl);
-    } else {
-        acls_remove(&image->acls, &acl);
+    struct acl_run *run = a->acl_run;
+    struct acl *list = (void *)run->acls.data;
+    int n = (int)(run->acls.size / sizeof *list);
+    if (n == 0) {
+        return;
     }
-    mem_free(acl.name);
-    mem_free(acl.principal);
-    mem_free(acl.host);
+    (void)(run->adds ? acls_add_all : acls_remove_all)(&a->image->acls, list,
+                                                       n);
+    for (int i = 0; i < n; i++) {
+        mem_free(list[i].name);
+        mem_free(list[i].principal);
+        mem_free(list[i].host);
+    }
+    buffer_free(&run->acls);
+}
+
+static void apply_acl(const struct applying *a, const struct record *r)
+{
+    const struct acl acl = {.resource = r->u.acl.resource,
+                            .pattern = r->u.acl.pattern,
+                            .operation = r->u.acl.operation,
+                            .permission = r->u.acl.permission,
+                            .name = text_copy(r->u.acl.name),
+                            .principal = text_copy(r->u.acl.principal),
+                            .host = text_copy(r->u.acl.host)};
+    a->acl_run->adds = r->u.acl.there;
+    buffer_append(&a->acl_run->acls, &acl, sizeof acl);
 }
 
 static void apply_audit(const struct applying *a, const struct record *r)
@@ -801,6 +821,9 @@ static void apply_dump_end(const struct applying *a)
 static void apply_record(const struct applying *a, struct record *r)
 {
     struct image *image = a->image;
+    if (r->type != RECORD_ACL || r->u.acl.there != a->acl_run->adds) {
+        end_acl_run(a);
+    }
     switch (r->type) {
         case RECORD_CLUSTER:
             apply_cluster(a, &r->u.cluster);
@@ -843,7 +866,7 @@ static void apply_record(const struct applying *a, struct record *r)
             apply_config(a, r);
             break;
         case RECORD_ACL:
-            apply_acl(image, r);
+            apply_acl(a, r);
             break;
         case RECORD_AUDIT:
             apply_audit(a, r);
@@ -949,7 +972,8 @@ enum err image_apply(struct image *image, log_index index,
         return e;
     }
     image->version = index;
-    const struct applying a = {image, index, changed_fn, arg};
+    struct acl_run acl_run = {0};
+    const struct applying a = {image, index, changed_fn, arg, &acl_run};
     struct reader r;
     e = record_batch_open(&r, record, size);
     while (e == ERR_OK && r.left > 0) {
@@ -959,6 +983,7 @@ enum err image_apply(struct image *image, log_index index,
         apply_record(&a, &one);
         record_free(&one);
     }
+    end_acl_run(&a);
     image_check(image);
     return e;
 }

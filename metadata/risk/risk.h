@@ -121,6 +121,8 @@ struct risk_role {
 };
 /* The role of a membership or of a role's ACL, as "Role:billing"; or NULL. */
 const char *risk_role_named_by(const struct acl *acl);
+/* Adds a membership or an ACL that names the role. */
+void risk_role_count(struct risk_role *role, const struct acl *acl);
 /* Reads all ACLs. Does not copy `principal`. */
 struct risk_role risk_role_of(const struct acls *acls, const char *principal);
 

@@ -22,19 +22,25 @@ static void count_acl(struct risk_acls *list, const struct acl *acl)
     list->n++;
 }
 
+void risk_role_count(struct risk_role *role, const struct acl *acl)
+{
+    if (acl_is_membership(acl)) {
+        role->n_members++;
+        return;
+    }
+    count_acl(&role->acls, acl);
+    if (acl->permission == ACL_DENY) {
+        count_acl(&role->denies, acl);
+    }
+}
+
 struct risk_role risk_role_of(const struct acls *acls, const char *principal)
 {
     struct risk_role role = {.principal = principal};
     for (int i = 0; i < acls->n; i++) {
-        const struct acl *acl = &acls->list[i];
-        if (strcmp(acl->principal, principal) == 0) {
-            count_acl(&role.acls, acl);
-            if (acl->permission == ACL_DENY) {
-                count_acl(&role.denies, acl);
-            }
-        } else if (acl->resource == ACL_USER &&
-                   strcmp(acl->name, principal) == 0) {
-            role.n_members += acl_is_membership(acl);
+        const char *named = risk_role_named_by(&acls->list[i]);
+        if (named != NULL && strcmp(named, principal) == 0) {
+            risk_role_count(&role, &acls->list[i]);
         }
     }
     return role;

@@ -4,11 +4,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/assert.h"
 #include "base/mem.h"
 #include "metadata/security/acl_names.h"
 #include "metadata/security/roles.h"
+#include "metadata/security/sorted_array.h"
 #include "config/networks.h"
 #include "metadata/limits.h"
 
@@ -152,49 +154,90 @@ int acls_index(const struct acls *acls, const struct acl *acl)
     return at;
 }
 
-bool acls_add(struct acls *acls, const struct acl *acl)
+static int by_acl(const void *a, const void *b)
 {
-    ASSERT(acl->name != NULL && acl->principal != NULL && acl->host != NULL);
-    bool found;
-    int at = place(acls, acl, &found);
-    ASSERT(at <= acls->n && acls->n <= acls->capacity);
-    if (found || acls->n >= LIMIT_ACLS) {
-        return false;
+    return acl_order(a, b);
+}
+
+static const struct sorted_type acl_type = {sizeof(struct acl), by_acl};
+
+static void take_ownership(struct acl *acl)
+{
+    acl->name = mem_strdup(acl->name);
+    acl->principal = mem_strdup(acl->principal);
+    acl->host = mem_strdup(acl->host);
+    acl->any_host = strcmp(acl->host, "*") == 0;
+    acl->no_host =
+        !acl->any_host && !acl_network_read(acl->host, &acl->network);
+}
+
+static void add_within_limit(struct acls *acls, const struct acl *list, int n)
+{
+    struct acl *added = mem_alloc((size_t)n * sizeof *added);
+    int n_added = 0;
+    for (const struct acl *acl = list; acl < list + n; acl++) {
+        ASSERT(acl->name != NULL && acl->principal != NULL &&
+               acl->host != NULL);
+        if (!acls_have(acls, acl)) {
+            added[n_added++] = *acl;
+        }
     }
-    if (acls->n == acls->capacity) {
-        acls->capacity = acls->capacity == 0 ? 8 : acls->capacity * 2;
+    n_added = sorted_unique(&acl_type, added, n_added);
+    for (int i = 0; i < n_added; i++) {
+        take_ownership(&added[i]);
+    }
+    if (acls->n + n_added > acls->capacity) {
+        acls->capacity = MAX(acls->n + n_added, 2 * acls->capacity);
         acls->list = mem_realloc(acls->list,
                                  (size_t)acls->capacity * sizeof *acls->list);
     }
-    struct acl *to = &acls->list[at];
-    memmove(to + 1, to, (size_t)(acls->n - at) * sizeof *to);
-    acls->n++;
-    *to = *acl;
-    to->name = mem_strdup(acl->name);
-    to->principal = mem_strdup(acl->principal);
-    to->host = mem_strdup(acl->host);
-    to->any_host = strcmp(acl->host, "*") == 0;
-    to->no_host = !to->any_host && !acl_network_read(acl->host, &to->network);
-    if (acl_is_membership(to)) {
-        memberships_add(&acls->memberships, to);
+    sorted_insert(&acl_type, acls->list, acls->n, added, n_added);
+    acls->n += n_added;
+    memberships_add(&acls->memberships, added, n_added);
+    mem_free(added);
+}
+
+int acls_add_all(struct acls *acls, const struct acl *list, int n)
+{
+    const int before = acls->n;
+    for (int at = 0; at < n && acls->n < LIMIT_ACLS;) {
+        int fitting = MIN(n - at, LIMIT_ACLS - acls->n);
+        add_within_limit(acls, list + at, fitting);
+        at += fitting;
     }
-    return true;
+    return acls->n - before;
+}
+
+int acls_remove_all(struct acls *acls, const struct acl *list, int n)
+{
+    struct acl *gone = mem_alloc((size_t)n * sizeof *gone);
+    int n_gone = 0;
+    for (int i = 0; i < n; i++) {
+        bool found;
+        int at = place(acls, &list[i], &found);
+        if (found) {
+            gone[n_gone++] = acls->list[at];
+        }
+    }
+    n_gone = sorted_unique(&acl_type, gone, n_gone);
+    memberships_remove(&acls->memberships, gone, n_gone);
+    sorted_remove(&acl_type, acls->list, acls->n, gone, n_gone);
+    acls->n -= n_gone;
+    for (int i = 0; i < n_gone; i++) {
+        texts_free(&gone[i]);
+    }
+    mem_free(gone);
+    return n_gone;
+}
+
+bool acls_add(struct acls *acls, const struct acl *acl)
+{
+    return acls_add_all(acls, acl, 1) == 1;
 }
 
 bool acls_remove(struct acls *acls, const struct acl *acl)
 {
-    bool found;
-    int at = place(acls, acl, &found);
-    if (found) {
-        struct acl *gone = &acls->list[at];
-        if (acl_is_membership(gone)) {
-            memberships_remove(&acls->memberships, gone);
-        }
-        texts_free(gone);
-        acls->n--;
-        memmove(gone, gone + 1, (size_t)(acls->n - at) * sizeof *gone);
-    }
-    return found;
+    return acls_remove_all(acls, acl, 1) == 1;
 }
 
 void acls_check(const struct acls *acls)
@@ -535,11 +578,16 @@ static bool matches_name(const struct acl_filter *f, const struct acl *acl)
            (f->pattern == ACL_MATCH && covers);
 }
 
+static bool matches_types(const struct acl_filter *f, int resource, int pattern)
+{
+    return (f->resource == ACL_RESOURCE_ANY || f->resource == resource) &&
+           (f->pattern == ACL_PATTERN_ANY || f->pattern == ACL_MATCH ||
+            f->pattern == pattern);
+}
+
 bool acl_filter_takes(const struct acl_filter *f, const struct acl *acl)
 {
-    return (f->resource == ACL_RESOURCE_ANY || f->resource == acl->resource) &&
-           (f->pattern == ACL_PATTERN_ANY || f->pattern == ACL_MATCH ||
-            f->pattern == acl->pattern) &&
+    return matches_types(f, acl->resource, acl->pattern) &&
            (f->operation == ACL_OPERATION_ANY ||
             f->operation == acl->operation) &&
            (f->permission == ACL_PERMISSION_ANY ||
@@ -547,4 +595,104 @@ bool acl_filter_takes(const struct acl_filter *f, const struct acl *acl)
            matches_text(f->principal, acl->principal) &&
            matches_text(f->host, acl->host) && matches_name(f, acl) &&
            !(f->skips_memberships && acl_is_membership(acl));
+}
+
+/* The state of acls_select. */
+struct selection {
+    const struct acls *acls;
+    const struct acl_filter *filter;
+    struct buffer *found;
+    int n_read;
+};
+
+/* Compares an ACL with the range that a search covers. The range is narrowed by
+ * the name, the principal and the host, up to the first that is null. */
+static int range_order(const struct acl *acl, const struct section *s,
+                       const struct acl_filter *f)
+{
+    if (s->name.n < 0) {
+        return acl->resource != s->resource ? acl->resource - s->resource
+                                            : acl->pattern - s->pattern;
+    }
+    int r = section_order(acl, s);
+    if (r != 0 || f->principal.n < 0) {
+        return r;
+    }
+    r = name_order(acl->principal, f->principal);
+    return r != 0 || f->host.n < 0 ? r : name_order(acl->host, f->host);
+}
+
+/* Returns the index after the range. */
+static int select_range(struct selection *x, const struct section *s)
+{
+    const struct acl *list = x->acls->list;
+    int at = 0;
+    for (int high = x->acls->n; at < high; x->n_read++) {
+        int mid = at + (high - at) / 2;
+        if (range_order(&list[mid], s, x->filter) < 0) {
+            at = mid + 1;
+        } else {
+            high = mid;
+        }
+    }
+    for (; at < x->acls->n && range_order(&list[at], s, x->filter) == 0; at++) {
+        if (acl_filter_takes(x->filter, &list[at])) {
+            buffer_append(x->found, &at, sizeof at);
+        }
+        x->n_read++;
+    }
+    return at;
+}
+
+/* Tries the prefixes of the name from the shortest, until the next ACL shows
+ * that there is no longer one. */
+static void select_prefixes(struct selection *x, struct section s)
+{
+    const struct wire_str name = s.name;
+    for (s.name.n = 0; s.name.n <= name.n; s.name.n++) {
+        int next = select_range(x, &s);
+        if (next == x->acls->n ||
+            common(x->acls->list[next].name, name) < s.name.n) {
+            return;
+        }
+    }
+}
+
+static void select_pattern(struct selection *x, struct section s)
+{
+    if (x->filter->pattern != ACL_MATCH || s.name.n < 0) {
+        (void)select_range(x, &s);
+    } else if (s.pattern == ACL_PREFIXED) {
+        select_prefixes(x, s);
+    } else {
+        const struct section all = {s.resource, s.pattern, WIRE_STR("*")};
+        int order = name_order("*", s.name);
+        (void)select_range(x, order < 0 ? &all : &s);
+        if (order != 0) {
+            (void)select_range(x, order < 0 ? &s : &all);
+        }
+    }
+}
+
+int acls_select(const struct acls *acls, const struct acl_filter *filter,
+                struct buffer *found)
+{
+    struct selection x = {acls, filter, found, 0};
+    for (int resource = ACL_TOPIC; resource <= ACL_USER; resource++) {
+        for (int pattern = ACL_LITERAL; pattern <= ACL_PREFIXED; pattern++) {
+            if (matches_types(filter, resource, pattern)) {
+                select_pattern(
+                    &x, (struct section){(uint8_t)resource, (uint8_t)pattern,
+                                         filter->name});
+            }
+        }
+    }
+    return x.n_read;
+}
+
+enum acl_deletion_rank acl_deletion_rank(const struct acl *acl)
+{
+    return acl->permission == ACL_DENY ? ACL_DELETE_DENIES
+           : acl_is_membership(acl)    ? ACL_DELETE_MEMBERS
+                                       : ACL_DELETE_ALLOWS;
 }

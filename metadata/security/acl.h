@@ -5,6 +5,7 @@
 
 #include <netinet/in.h>
 
+#include "base/buffer.h"
 #include "base/codec/wire.h"
 #include "base/name_list.h"
 
@@ -112,6 +113,10 @@ void acls_check(const struct acls *acls);
 bool acls_add(struct acls *acls, const struct acl *acl);
 /* Returns false if the set does not have the ACL. */
 bool acls_remove(struct acls *acls, const struct acl *acl);
+/* The same as those calls for each of `list` in turn, but much faster for many
+ * ACLs. They return how many were added or removed. */
+int acls_add_all(struct acls *acls, const struct acl *list, int n);
+int acls_remove_all(struct acls *acls, const struct acl *list, int n);
 bool acls_have(const struct acls *acls, const struct acl *acl);
 /* The position in `list` of an ACL that the set has. */
 int acls_index(const struct acls *acls, const struct acl *acl);
@@ -154,5 +159,20 @@ struct acl_filter {
  * on an unknown type. */
 #define ACL_USER_VERSION 3
 bool acl_filter_takes(const struct acl_filter *filter, const struct acl *acl);
+/* Appends the index of each ACL that the filter matches to `found`, as an int,
+ * in ascending order. A filter with a name needs only binary searches. Returns
+ * about how many ACLs it has read. */
+int acls_select(const struct acls *acls, const struct acl_filter *filter,
+                struct buffer *found);
+
+/* The order in which to delete ACLs that are not deleted at once, so that
+ * access is taken away before any restriction is lifted. */
+enum acl_deletion_rank {
+    ACL_DELETE_ALLOWS,
+    ACL_DELETE_MEMBERS,
+    ACL_DELETE_DENIES,
+    ACL_DELETION_RANKS
+};
+enum acl_deletion_rank acl_deletion_rank(const struct acl *acl);
 
 #endif

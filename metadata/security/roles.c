@@ -1,9 +1,11 @@
 #include "metadata/security/roles.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "metadata/security/sorted_array.h"
 
 /* ---- memberships --------------------------------------------------------- */
 static bool is_on_role(const struct acl *acl)
@@ -87,29 +89,53 @@ static int place(const struct memberships *all, const struct acl *acl)
                        membership_role(acl));
 }
 
-void memberships_add(struct memberships *all, const struct acl *acl)
+static int by_member(const void *a, const void *b)
 {
-    int at = place(all, acl);
-    if (all->n == all->capacity) {
-        all->capacity = all->capacity == 0 ? 8 : all->capacity * 2;
+    const struct role_member *x = a, *y = b;
+    int r = strcmp(x->member, y->member);
+    return r != 0 ? r : strcmp(x->role, y->role);
+}
+
+static const struct sorted_type member_type = {sizeof(struct role_member),
+                                               by_member};
+
+/* Puts the memberships among the ACLs in `out`, sorted. Returns how many. */
+static int sort_members(const struct acl *list, int n, struct buffer *out)
+{
+    for (int i = 0; i < n; i++) {
+        if (acl_is_membership(&list[i])) {
+            const struct role_member m = {list[i].principal,
+                                          membership_role(&list[i])};
+            buffer_append(out, &m, sizeof m);
+        }
+    }
+    return sorted_unique(&member_type, out->data,
+                         (int)(out->size / member_type.size));
+}
+
+void memberships_add(struct memberships *all, const struct acl *list, int n)
+{
+    struct buffer added = {0};
+    int n_added = sort_members(list, n, &added);
+    if (all->n + n_added > all->capacity) {
+        all->capacity = MAX(all->n + n_added, 2 * all->capacity);
         all->list =
             mem_realloc(all->list, (size_t)all->capacity * sizeof *all->list);
     }
-    memmove(&all->list[at + 1], &all->list[at],
-            (size_t)(all->n - at) * sizeof *all->list);
-    all->list[at] = (struct role_member){acl->principal, membership_role(acl)};
-    all->n++;
-    all->version++;
+    sorted_insert(&member_type, all->list, all->n, added.data, n_added);
+    all->n += n_added;
+    all->version += n_added > 0;
+    buffer_free(&added);
 }
 
-void memberships_remove(struct memberships *all, const struct acl *acl)
+void memberships_remove(struct memberships *all, const struct acl *list, int n)
 {
-    int at = place(all, acl);
-    ASSERT(at < all->n && all->list[at].member == acl->principal);
-    all->n--;
-    all->version++;
-    memmove(&all->list[at], &all->list[at + 1],
-            (size_t)(all->n - at) * sizeof *all->list);
+    struct buffer gone = {0};
+    int n_gone = sort_members(list, n, &gone);
+    sorted_remove(&member_type, all->list, all->n, gone.data, n_gone);
+    all->n -= n_gone;
+    all->version += n_gone > 0;
+    buffer_free(&gone);
 }
 
 void memberships_clear(struct memberships *all)

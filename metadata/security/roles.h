@@ -63,9 +63,10 @@ struct name_list role_cache_get(struct role_cache *cache,
 void role_cache_clear(struct role_cache *cache);
 
 /* ---- the index, for acl.c ------------------------------------------------ */
-/* The ACL's strings must stay allocated until it is removed again. */
-void memberships_add(struct memberships *all, const struct acl *acl);
-void memberships_remove(struct memberships *all, const struct acl *acl);
+/* These skip the ACLs of `list` that are not memberships. The strings of the
+ * others must stay allocated until they are removed again. */
+void memberships_add(struct memberships *all, const struct acl *list, int n);
+void memberships_remove(struct memberships *all, const struct acl *list, int n);
 void memberships_clear(struct memberships *all);
 void memberships_check(const struct acls *acls);
 

@@ -1,6 +1,7 @@
 /* The stage of ACLs: the access that is granted by removing an ACL, by changing
  * a role's members, or by giving records a new topic name. */
 #include "base/assert.h"
+#include "base/hash.h"
 #include "metadata/security/roles.h"
 #include "net/api/authorizer.h"
 #include "net/api/security/acl_wire.h"
@@ -9,13 +10,17 @@
 #define OPEN_KEY "allow.everyone.if.no.acl.found"
 #define SUPER_KEY "super.users"
 #define ACLS_PER_STEP 250
-/* Reading a role costs as much as this many other assessments. */
-#define ROLE_COST 25
-#define ASSESSMENTS_PER_STEP 25
+#define READS_PER_SEARCH 16
+#define ASSESSMENTS_PER_STEP 50
 
 /* The changes that add and remove one ACL. Each may be NULL. */
 struct fate {
     struct preview_change *added_by, *removed_by;
+};
+
+struct role_entry {
+    struct risk_role role;
+    UT_hash_handle hh;
 };
 
 struct acls_stage {
@@ -28,10 +33,9 @@ struct acls_stage {
     struct fate *fates;
     /* They borrow the strings of `all`. */
     struct acls before, remaining;
-    struct risk_role role;     /* the latest that was needed */
+    struct role_entry *roles;  /* as in `before`, by principal */
     const char *role_with_new; /* the latest that got a member */
     bool adds_denial, has_group_members;
-    int cost; /* of the present step */
     int resource_at, at;
 };
 
@@ -96,18 +100,20 @@ static void add_risks(struct preview *p, struct preview_change *c,
 }
 
 /* The role that one of `all` names, or NULL. */
-static const struct risk_role *role_of(struct preview *p, const struct acl *acl)
+static struct risk_role *role_of(struct preview *p, const struct acl *acl)
 {
-    struct acls_stage *s = p->acls;
     const char *named = p->options.has_roles ? risk_role_named_by(acl) : NULL;
+    struct role_entry *entry;
     if (named == NULL) {
         return NULL;
     }
-    if (s->role.principal == NULL || strcmp(s->role.principal, named) != 0) {
-        s->role = risk_role_of(&s->before, named);
-        s->cost += ROLE_COST;
+    HASH_FIND_STR(p->acls->roles, named, entry);
+    if (entry == NULL) {
+        entry = arena_zalloc(&p->arena, sizeof *entry);
+        entry->role.principal = named;
+        HASH_ADD_KEYPTR(hh, p->acls->roles, named, strlen(named), entry);
     }
-    return &s->role;
+    return &entry->role;
 }
 
 static bool is_super_role(const struct acls_stage *s, const char *role)
@@ -139,8 +145,7 @@ static void assess_removal(struct preview *p, struct preview_change *c,
     struct acls_stage *s = p->acls;
     struct arena arena = {0};
     struct risks risks = {.arena = &arena};
-    bool needs_role = acl->permission == ACL_DENY || acl_is_membership(acl);
-    risk_of_acl_removal(&risks, acl, needs_role ? role_of(p, acl) : NULL,
+    risk_of_acl_removal(&risks, acl, role_of(p, acl),
                         s->open ? &s->remaining : NULL);
     add_risks(p, c, acl, &risks);
     arena_free(&arena);
@@ -199,17 +204,16 @@ static void assess_new_name(struct preview *p)
 static void assess_acls(struct preview *p)
 {
     struct acls_stage *s = p->acls;
-    for (s->cost = 0; s->at < s->all.n && s->cost < ASSESSMENTS_PER_STEP;
-         s->at++) {
+    for (int n = 0; s->at < s->all.n && n < ASSESSMENTS_PER_STEP; s->at++) {
         const struct acl *acl = &s->all.list[s->at];
         const struct fate *fate = &s->fates[s->at];
         if (fate->added_by != NULL && acl_is_membership(acl)) {
             assess_new_member(p, fate->added_by, acl);
-            s->cost++;
+            n++;
         }
         if (fate->removed_by != NULL) {
             assess_removal(p, fate->removed_by, acl);
-            s->cost++;
+            n++;
         }
     }
     if (s->at == s->all.n) {
@@ -218,38 +222,43 @@ static void assess_acls(struct preview *p)
     }
 }
 
-static void borrow(struct acls *to, const struct acl *acl)
+static void index_members(struct acls *acls, int first)
 {
-    to->list[to->n++] = *acl;
-    if (acl_is_membership(acl)) {
-        memberships_add(&to->memberships, acl);
-    }
+    memberships_add(&acls->memberships, acls->list + first, acls->n - first);
 }
 
 static void split_by_fate(struct preview *p)
 {
     struct acls_stage *s = p->acls;
+    const int n_before = s->before.n, n_remaining = s->remaining.n;
     for (int n = 0; n < ACLS_PER_STEP && s->at < s->all.n; n++, s->at++) {
         const struct acl *acl = &s->all.list[s->at];
         if (s->fates[s->at].added_by == NULL) {
-            borrow(&s->before, acl);
+            struct risk_role *role = role_of(p, acl);
+            s->before.list[s->before.n++] = *acl;
+            if (role != NULL) {
+                risk_role_count(role, acl);
+            }
         } else if (acl->permission == ACL_DENY) {
             s->adds_denial |= acl->resource == ACL_TOPIC;
         }
         if (s->fates[s->at].removed_by == NULL) {
-            borrow(&s->remaining, acl);
+            s->remaining.list[s->remaining.n++] = *acl;
         }
         s->has_group_members |=
             acl_is_membership(acl) &&
             principal_name(acl->principal, PRINCIPAL_GROUP) != NULL;
     }
+    index_members(&s->before, n_before);
+    index_members(&s->remaining, n_remaining);
     if (s->at == s->all.n) {
         s->at = 0;
         p->next = assess_acls;
     }
 }
 
-static void mark_matches(struct preview *p, struct preview_change *c)
+/* Returns about how many ACLs it has read. */
+static int mark_matches(struct preview *p, struct preview_change *c)
 {
     struct acls_stage *s = p->acls;
     const struct preview_changes_request_acl *in = c->in->acl;
@@ -262,32 +271,39 @@ static void mark_matches(struct preview *p, struct preview_change *c)
         .principal = in->principal,
         .host = in->host,
         .skips_memberships = p->options.skips_memberships};
-    for (int i = 0; i < s->all.n; i++) {
-        if (acl_filter_takes(&filter, &s->all.list[i])) {
-            s->fates[i].removed_by = c;
-        }
+    struct buffer found = {0};
+    int n_read = acls_select(&s->all, &filter, &found);
+    const int *indexes = (void *)found.data;
+    for (size_t i = 0; i < found.size / sizeof *indexes; i++) {
+        s->fates[indexes[i]].removed_by = c;
     }
+    buffer_free(&found);
+    return n_read;
 }
 
 static void mark_removed(struct preview *p)
 {
     struct acls_stage *s = p->acls;
-    struct preview_change *c = preview_next_change(p, PREVIEW_REMOVE_ACL);
     struct arena arena = {0};
-    struct acl acl;
-    bool whole = c != NULL && to_acl(c->in->acl, &arena, &acl);
-    if (c == NULL) {
-        p->next = split_by_fate;
-    } else if (!s->listed) {
-        assess_unread(p, c, whole ? &acl : NULL);
-    } else if (!whole) {
-        mark_matches(p, c);
-    } else if (acls_have(&s->all, &acl)) {
-        s->fates[acls_index(&s->all, &acl)].removed_by = c;
-    } else {
-        /* The ACL does not exist, or the broker is behind. */
-        c->out->incomplete =
-            s->open || acl.permission == ACL_DENY || acl_is_membership(&acl);
+    for (int n = 0; n < ACLS_PER_STEP; n++) {
+        struct preview_change *c = preview_next_change(p, PREVIEW_REMOVE_ACL);
+        if (c == NULL) {
+            p->next = split_by_fate;
+            break;
+        }
+        struct acl acl;
+        bool whole = to_acl(c->in->acl, &arena, &acl);
+        if (!s->listed) {
+            assess_unread(p, c, whole ? &acl : NULL);
+        } else if (!whole) {
+            n += mark_matches(p, c) / READS_PER_SEARCH;
+        } else if (acls_have(&s->all, &acl)) {
+            s->fates[acls_index(&s->all, &acl)].removed_by = c;
+        } else {
+            /* The ACL does not exist, or the broker is behind. */
+            c->out->incomplete = s->open || acl.permission == ACL_DENY ||
+                                 acl_is_membership(&acl);
+        }
     }
     arena_free(&arena);
 }
@@ -295,14 +311,24 @@ static void mark_removed(struct preview *p)
 static void mark_added(struct preview *p)
 {
     struct acls_stage *s = p->acls;
-    struct preview_change *c = preview_next_change(p, PREVIEW_ADD_ACL);
     struct arena arena = {0};
-    struct acl acl;
-    if (c == NULL) {
-        p->at = 0;
-        p->next = mark_removed;
-    } else if (c->is_new && to_acl(c->in->acl, &arena, &acl)) {
-        s->fates[acls_index(&s->all, &acl)].added_by = c;
+    for (int n = 0; n < ACLS_PER_STEP; n++) {
+        struct preview_change *c = preview_next_change(p, PREVIEW_ADD_ACL);
+        if (c == NULL) {
+            p->at = 0;
+            p->next = mark_removed;
+            break;
+        }
+        struct acl acl;
+        if (!c->is_new || !to_acl(c->in->acl, &arena, &acl)) {
+            continue;
+        }
+        if (!acls_have(&s->all, &acl)) {
+            c->out->incomplete |= c->needs_acls; /* the set is full */
+            continue;
+        }
+        struct fate *fate = &s->fates[acls_index(&s->all, &acl)];
+        fate->added_by = fate->added_by != NULL ? fate->added_by : c;
     }
     arena_free(&arena);
 }
@@ -317,19 +343,26 @@ static struct acls space_for(struct preview *p, int n)
 static void add_new(struct preview *p)
 {
     struct acls_stage *s = p->acls;
-    struct preview_change *c = preview_next_change(p, PREVIEW_ADD_ACL);
+    struct preview_change *c = NULL;
     struct arena arena = {0};
-    struct acl acl;
+    struct acl batch[ACLS_PER_STEP];
+    int n_batch = 0;
+    for (int n = 0; n < ACLS_PER_STEP &&
+                    (c = preview_next_change(p, PREVIEW_ADD_ACL)) != NULL;
+         n++) {
+        c->is_new = to_acl(c->in->acl, &arena, &batch[n_batch]) &&
+                    !acls_have(&s->all, &batch[n_batch]);
+        n_batch += c->is_new;
+    }
+    (void)acls_add_all(&s->all, batch, n_batch);
+    arena_free(&arena);
     if (c == NULL) {
         s->fates = arena_array(&p->arena, (size_t)s->all.n, sizeof *s->fates);
         s->before = space_for(p, s->all.n);
         s->remaining = space_for(p, s->all.n);
         p->at = 0;
         p->next = mark_added;
-    } else if (to_acl(c->in->acl, &arena, &acl)) {
-        c->is_new = acls_add(&s->all, &acl);
     }
-    arena_free(&arena);
 }
 
 static void add_listed(struct preview *p)
@@ -337,6 +370,8 @@ static void add_listed(struct preview *p)
     struct acls_stage *s = p->acls;
     const struct describe_acls_response *r = p->response;
     struct arena arena = {0};
+    struct acl batch[ACLS_PER_STEP];
+    int n_batch = 0;
     for (int n = 0; n < ACLS_PER_STEP && s->resource_at < r->n_resources; n++) {
         const struct describe_acls_response_resource *of =
             &r->resources[s->resource_at];
@@ -354,11 +389,9 @@ static void add_listed(struct preview *p)
             .host = one->host,
             .operation = one->operation,
             .permission_type = one->permission_type};
-        struct acl acl;
-        if (to_acl(&in, &arena, &acl)) {
-            (void)acls_add(&s->all, &acl);
-        }
+        n_batch += to_acl(&in, &arena, &batch[n_batch]);
     }
+    (void)acls_add_all(&s->all, batch, n_batch);
     arena_free(&arena);
     if (s->resource_at == r->n_resources) {
         p->next = add_new;
@@ -536,6 +569,7 @@ const struct preview_change *preview_revoking_change(
 void preview_free_acls(struct preview *p)
 {
     if (p->acls != NULL) {
+        HASH_CLEAR(hh, p->acls->roles);
         memberships_clear(&p->acls->before.memberships);
         memberships_clear(&p->acls->remaining.memberships);
         acls_clear(&p->acls->all);

@@ -40,6 +40,13 @@ static void add_client(struct preview *p, struct preview_change *c,
         .idle_ms = row->idle_ms};
 }
 
+/* Whether each client must be compared with each change. */
+static bool deletes_by_name(const struct preview *p)
+{
+    return preview_has(p, PREVIEW_DELETE_TOPIC) ||
+           preview_has(p, PREVIEW_DELETE_USER);
+}
+
 static void assess(struct preview *p,
                    const struct describe_topic_usage_response_client *row)
 {
@@ -53,6 +60,12 @@ static void assess(struct preview *p,
     const struct preview_change *revoking =
         preview_revoking_change(p, question, row->super_user);
     arena_free(&arena);
+    if (!deletes_by_name(p)) {
+        if (revoking != NULL) {
+            add_client(p, &p->changes[revoking - p->changes], row);
+        }
+        return;
+    }
     for (int i = 0; i < p->in->n_changes; i++) {
         struct preview_change *c = &p->changes[i];
         if (c == revoking ||
@@ -68,7 +81,8 @@ static void assess(struct preview *p,
 static void assess_next(struct preview *p)
 {
     const struct describe_topic_usage_response *r = p->response;
-    int n = MAX(1, MIN(PREVIEW_BATCH, COMPARISONS_PER_STEP / p->in->n_changes));
+    int per_client = deletes_by_name(p) ? p->in->n_changes : 1;
+    int n = MAX(1, MIN(PREVIEW_BATCH, COMPARISONS_PER_STEP / per_client));
     for (; n > 0 && p->at < r->n_clients; n--, p->at++) {
         if (!wire_str_is(r->clients[p->at].role, "denied")) {
             assess(p, &r->clients[p->at]);

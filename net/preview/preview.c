@@ -32,12 +32,7 @@ struct preview_change *preview_next_change(struct preview *p,
 
 bool preview_has(const struct preview *p, enum preview_operation operation)
 {
-    for (int i = 0; i < p->in->n_changes; i++) {
-        if (p->changes[i].operation == operation) {
-            return true;
-        }
-    }
-    return false;
+    return p->has[operation];
 }
 
 /* ---- the response -------------------------------------------------------- */
@@ -245,6 +240,7 @@ static void read_change(struct preview *p, int i)
         preview_add_risks(p, c, "subject", c->name, risks.first);
     }
     c->needs_acls = preview_addition_needs_acls(p, c);
+    p->has[c->operation] = true;
 }
 
 static void read_changes(struct preview *p)

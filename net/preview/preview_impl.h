@@ -38,6 +38,7 @@ struct preview {
     struct arena *results;
     struct arena arena; /* lives as long as the preview */
     struct preview_change *changes;
+    bool has[PREVIEW_UNKNOWN + 1]; /* by operation: a change has it */
     size_t n_risks, n_clients;
 
     int stage;

@@ -16,6 +16,7 @@ from jvm import run_java
 from members import TOLERATE_STALLS, Members
 from release import release
 from tokens import Issuer
+from wire_client import WireClient
 
 SECURE = [
     "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
@@ -287,6 +288,80 @@ def access(members: dict[str, str], *acls: str) -> str:
     ]
     roles = [{"name": name, "members": names.split()} for name, names in members.items()]
     return json.dumps({"roles": roles, "acls": entries})
+
+
+def acls_of(principal: str | None) -> dict[str, Any]:
+    """A filter for DeleteAcls."""
+    types = ["resource_type_filter", "pattern_type_filter", "operation", "permission_type"]
+    texts = {"resource_name_filter": None, "host_filter": None, "principal_filter": principal}
+    return dict.fromkeys(types, 1) | texts
+
+
+@pytest.mark.slow
+def test_a_long_deletion_stops_when_its_client_is_gone(admin: Admin) -> None:
+    admin.run("role add wide " + " ".join(f"u{i}" for i in range(3000)))
+    wire = WireClient(admin.cluster)
+    nobody = [acls_of("User:nobody")] * 3000
+    connection = wire.connect()
+    connection.send("delete_acls", 3, {"filters": [acls_of("User:u0"), *nobody]})
+    connection.close()
+    # The broker works on requests in turns, so this longer one ends later.
+    wire.request("delete_acls", 3, filters=nobody * 3)
+    assert "User:u0" in admin.members()["wide"]
+
+
+def test_a_deletion_removes_allows_then_members_then_denies(admin: Admin) -> None:
+    admin.run("acl deny Role:ordered read topic:a")
+    admin.run("acl allow Role:ordered read topic:b")
+    admin.run("role add ordered ann")
+    response = WireClient(admin.cluster).request("delete_acls", 3, filters=[acls_of(None)])
+    deleted = response["filter_results"][0]["matching_acls"]
+    assert [(a["resource_name"], a["error_code"]) for a in deleted] == [
+        ("a", 0),
+        ("b", 0),
+        ("Role:ordered", 0),
+    ]
+    events = [e for e in admin.ask("audit") if e["action"].startswith("remove-")]
+    assert [e["resource"] for e in events[-3:]] == ["topic:b", "role:ordered", "topic:a"]
+
+
+@pytest.mark.slow
+def test_20000_changes_in_a_cluster_with_50000_acls(build: str, port: int) -> None:
+    def roles(prefix: str, n: int, size: int) -> str:
+        return json.dumps({"roles": [
+            {"name": f"{prefix}{r}", "members": [f"u{i}-{r}" for i in range(size)]}
+            for r in range(n)
+        ]})  # fmt: skip
+
+    def acls(prefix: str, n: int) -> str:
+        rows = [{"user": "app", "topic": f"{prefix}{i}", "operations": ["read"]} for i in range(n)]
+        return json.dumps({"acls": rows})
+
+    def brokers_cpu_s() -> float:
+        pids = cluster.pids()
+        stats = [Path(f"/proc/{pid}/stat").read_text().rsplit(")")[-1].split() for pid in pids]
+        return sum(int(s[11]) + int(s[12]) for s in stats) / os.sysconf("SC_CLK_TCK")
+
+    def cost(line: str, stdin: str = "") -> float:
+        before = brokers_cpu_s()
+        assert "could not be checked" not in admin.run(line, stdin=stdin)
+        used = brokers_cpu_s() - before
+        print(f"{line}: {used:.1f} s")
+        return used
+
+    with Members(build, 3, port, SECURE) as cluster:
+        admin = Admin(cluster)
+        unit = cost("apply -f -", acls("kept", 9000))
+        costs = [
+            cost("apply -f -", roles("wide", 1, 20000)),
+            cost("apply -f -", roles("r", 1000, 21)),
+            cost("role delete wide0 --yes"),
+            cost("apply -f -", acls("a", 20000)),
+            cost("apply -f - --prune roles --prefix r --yes", "roles: []"),
+            cost("apply -f - --prune acls --prefix a --yes", "acls: []"),
+        ]
+        assert admin.members() == {} and len(admin.ask("acl list")) == 9000
+        assert max(costs) < 30 * unit, (unit, costs)
 
 
 def test_a_user_cannot_lock_itself_out(admin: Admin, cluster: GatewayCluster) -> None:

@@ -5,24 +5,29 @@
 #include "net/preview/preview.h"
 #include "tools/client/address.h"
 #include "tools/client/broker_apis.h"
+#include "tools/query/role_support.h"
 
 /* Longer than a broker waits for the leader of a share group's partition. */
 #define QUERY_MAX_MS 4000
+
+static bool broker_previews(const struct cli *cli, int timeout_ms)
+{
+    const struct client_request call = {.cli = cli,
+                                        .api = API_PREVIEW_CHANGES,
+                                        .timeout_ms = timeout_ms,
+                                        .patient = true};
+    return broker_api_support(&call) == API_IS_SERVED;
+}
 
 static bool ask_broker(const struct cli *cli,
                        const struct preview_changes_request *in, int64_t end_ms,
                        struct arena *arena,
                        struct preview_changes_response *out)
 {
-    struct client_request call = {.cli = cli,
-                                  .api = API_PREVIEW_CHANGES,
-                                  .timeout_ms = in->timeout_ms / 2 + 1,
-                                  .patient = true};
-    if (!preview_is_bounded(in) || broker_api_support(&call) != API_IS_SERVED) {
-        return false;
-    }
-    call.patient = false;
-    call.timeout_ms = (int)MAX(1, end_ms - cli_now_ms());
+    const struct client_request call = {
+        .cli = cli,
+        .api = API_PREVIEW_CHANGES,
+        .timeout_ms = (int)MAX(1, end_ms - cli_now_ms())};
     return client_request(&call, in, arena, out) &&
            out->error_code == KAFKA_NONE && out->n_results == in->n_changes;
 }
@@ -81,13 +86,17 @@ const struct preview_changes_response *preview_query(
 {
     int64_t end_ms = cli_now_ms() + 2 * (int64_t)request->timeout_ms;
     struct preview_changes_response *out = arena_alloc(arena, sizeof *out);
-    if (ask_broker(cli, request, end_ms, arena, out)) {
+    bool served = broker_previews(cli, request->timeout_ms / 2 + 1);
+    bool too_large = served && !preview_is_bounded(request);
+    if (served && !too_large && ask_broker(cli, request, end_ms, arena, out)) {
         return out;
     }
-    /* Such a broker does not record its clients either. */
+    /* A broker without previews has no roles, and does not record clients. */
     struct preview_changes_request local = *request;
-    local.include_clients = false;
-    struct preview *p = preview_new(&local, (struct preview_options){0}, arena);
+    local.include_clients &= too_large;
+    const struct preview_options options = {.has_roles = too_large &&
+                                                         role_support_try(cli)};
+    struct preview *p = preview_new(&local, options, arena);
     while (!preview_is_done(p)) {
         const struct preview_query *query = preview_step(p);
         if (query != NULL) {

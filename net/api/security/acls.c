@@ -11,8 +11,8 @@
 #include "schema/describe_acls.h"
 
 #define NO_AUTHORIZER WIRE_STR("No Authorizer is configured.")
-/* A step of a walk goes through so many ACLs. */
-#define ACLS_PER_STEP 256
+/* Reading so many ACLs costs as much as one step of a walk. */
+#define ACLS_PER_STEP 32
 
 /* Numbers that nobody knows match nothing, and make no ACL; none at all is a
  * mistake of who wrote the request. */
@@ -37,18 +37,15 @@ static void tell_acls(struct request *rq, const struct acls *acls,
                       const struct acl_filter *filter,
                       struct describe_acls_response *out)
 {
-    int n = 0;
-    for (int i = 0; i < acls->n; i++) {
-        n += acl_filter_takes(filter, &acls->list[i]);
-    }
+    struct buffer found = {0};
+    (void)acls_select(acls, filter, &found);
+    const int *indexes = (void *)found.data;
+    int n = (int)(found.size / sizeof *indexes);
     struct describe_acls_response_acl *to =
         api_alloc(rq, (size_t)n, sizeof *to);
     out->resources = api_alloc(rq, (size_t)n, sizeof *out->resources);
-    for (int i = 0; i < acls->n; i++) {
-        const struct acl *acl = &acls->list[i];
-        if (!acl_filter_takes(filter, acl)) {
-            continue;
-        }
+    for (int i = 0; i < n; i++) {
+        const struct acl *acl = &acls->list[indexes[i]];
         if (out->n_resources == 0 ||
             !same_resource(&out->resources[out->n_resources - 1], acl)) {
             out->resources[out->n_resources++] =
@@ -65,6 +62,7 @@ static void tell_acls(struct request *rq, const struct acls *acls,
             .operation = (int8_t)acl->operation,
             .permission_type = (int8_t)acl->permission};
     }
+    buffer_free(&found);
 }
 
 void api_describe_acls(struct request *rq)
@@ -202,8 +200,9 @@ struct delete_call {
     struct api_metadata_step step;
     struct delete_acls_request in;
     struct delete_acls_response out;
-    struct metadata_acl_change *changes; /* in the order of the answer */
+    struct metadata_acl_change *changes;
     int n_changes;
+    int *sent; /* for each ACL in the response, its index in `changes` */
 };
 
 static struct acl_filter filter_of(const struct request *rq,
@@ -240,28 +239,43 @@ static void match_one(struct request *rq, const struct acl *acl,
     call->changes[call->n_changes++] = (struct metadata_acl_change){.acl = own};
 }
 
-static void match_all(struct request *rq, const struct acl_filter *filter,
-                      struct delete_acls_response_filter_result *to)
+/* Returns its cost in steps. */
+static int match_all(struct request *rq, const struct acl_filter *filter,
+                     struct delete_acls_response_filter_result *to)
 {
     struct delete_call *call = rq->handler_data;
     const struct acls *acls = access_acls(rq);
-    int n = 0;
-    for (int i = 0; i < acls->n; i++) {
-        n += acl_filter_takes(filter, &acls->list[i]);
-    }
+    struct buffer found = {0};
+    int n_read = acls_select(acls, filter, &found);
+    const int *indexes = (void *)found.data;
+    int n = (int)(found.size / sizeof *indexes);
     if (n > LIMIT_METADATA_ITEMS - call->n_changes) {
         to->error_code = KAFKA_POLICY_VIOLATION;
         to->error_message = WIRE_STR(
             "The filters match too many ACLs to delete in one request. Use "
             "narrower filters.");
-        return;
-    }
-    to->matching_acls = api_alloc(rq, (size_t)n, sizeof *to->matching_acls);
-    for (int i = 0; i < acls->n; i++) {
-        if (acl_filter_takes(filter, &acls->list[i])) {
-            match_one(rq, &acls->list[i],
-                      &to->matching_acls[to->n_matching_acls++]);
+    } else {
+        to->matching_acls = api_alloc(rq, (size_t)n, sizeof *to->matching_acls);
+        to->n_matching_acls = n;
+        for (int i = 0; i < n; i++) {
+            match_one(rq, &acls->list[indexes[i]], &to->matching_acls[i]);
         }
+    }
+    buffer_free(&found);
+    return 1 + n_read / ACLS_PER_STEP;
+}
+
+/* A client that has given up may repeat the request, or make a newer change, on
+ * another connection. */
+static void abandon_deletion(struct delete_call *call)
+{
+    call->n_changes = 0;
+    call->out.n_filter_results = call->in.n_filters;
+    for (int i = 0; i < call->in.n_filters; i++) {
+        call->out.filter_results[i] =
+            (struct delete_acls_response_filter_result){
+                .error_code = KAFKA_REQUEST_TIMED_OUT,
+                .error_message = WIRE_NULL_STR};
     }
 }
 
@@ -271,6 +285,10 @@ static int delete_step(struct api_walk *walk)
     struct delete_call *call = rq->handler_data;
     int at = call->out.n_filter_results;
     if (at == call->in.n_filters) {
+        return 0;
+    }
+    if (at > 0 && walk->fresh && atomic_load(&rq->client_gone)) {
+        abandon_deletion(call);
         return 0;
     }
     struct delete_acls_response_filter_result *to =
@@ -283,11 +301,8 @@ static int delete_step(struct api_walk *walk)
         return 1;
     }
     to->error_code = (int16_t)access_cluster(rq, ACCESS_ALTER);
-    if (to->error_code == KAFKA_NONE) {
-        const struct acl_filter filter = filter_of(rq, &call->in.filters[at]);
-        match_all(rq, &filter, to);
-    }
-    return 1 + acls->n / ACLS_PER_STEP;
+    const struct acl_filter filter = filter_of(rq, &call->in.filters[at]);
+    return to->error_code == KAFKA_NONE ? match_all(rq, &filter, to) : 1;
 }
 
 static void delete_back(struct api_metadata_step *step)
@@ -300,7 +315,8 @@ static void delete_back(struct api_metadata_step *step)
             &call->out.filter_results[i];
         for (int j = 0; j < r->n_matching_acls; j++) {
             struct delete_acls_response_matching_acl *m = &r->matching_acls[j];
-            m->error_code = api_metadata_result(step, k++, &m->error_message);
+            m->error_code =
+                api_metadata_result(step, call->sent[k++], &m->error_message);
         }
     }
     request_respond(rq, &delete_acls_response_message, &call->out);
@@ -312,6 +328,23 @@ static void delete_start(struct api_metadata_step *step, struct metadata *m)
     metadata_alter_acls(m, call->changes, call->n_changes, 30000, &step->call);
 }
 
+/* A large change is applied in parts, and can stop after any of them. */
+static void order_deletions(struct request *rq, struct delete_call *call)
+{
+    const struct metadata_acl_change *matched = call->changes;
+    int n = call->n_changes, next = 0;
+    call->changes = api_alloc(rq, (size_t)n, sizeof *call->changes);
+    call->sent = api_alloc(rq, (size_t)n, sizeof *call->sent);
+    for (enum acl_deletion_rank rank = 0; rank < ACL_DELETION_RANKS; rank++) {
+        for (int i = 0; i < n; i++) {
+            if (acl_deletion_rank(&matched[i].acl) == rank) {
+                call->sent[i] = next;
+                call->changes[next++] = matched[i];
+            }
+        }
+    }
+}
+
 static void delete_matched(struct api_walk *walk)
 {
     struct request *rq = walk->rq;
@@ -320,6 +353,7 @@ static void delete_matched(struct api_walk *walk)
         request_respond(rq, &delete_acls_response_message, &call->out);
         return;
     }
+    order_deletions(rq, call);
     call->step.then = delete_start;
     call->step.back = delete_back;
     api_metadata_begin(rq, &call->step);

@@ -4,10 +4,13 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "base/arena.h"
 #include "base/mem.h"
 #include "jepsen/support/random.h"
 #include "metadata/controller/decide.h"
 #include "metadata/image/record.h"
+#include "metadata/limits.h"
+#include "metadata/security/roles.h"
 #include "net/api/authorizer.h"
 
 static struct acls acls;
@@ -519,6 +522,132 @@ START_TEST(test_filters)
 }
 END_TEST
 
+/* ---- many ACLs ----------------------------------------------------------- */
+static struct arena texts;
+static struct prng dice;
+
+#define PICK(array) \
+    ((array)[prng_below(&dice, sizeof(array) / sizeof *(array))])
+
+static struct acl random_acl(void)
+{
+    static char *const names[] = {"!", "*", "a", "ab", "abc", "ac", "b"};
+    static char *const users[] = {"User:a", "User:ab", "Group:a"};
+    static char *const hosts[] = {"*", "10.0.0.1"};
+    static const uint8_t resources[] = {ACL_TOPIC, ACL_GROUP, ACL_USER};
+    if (prng_below(&dice, 4) == 0) {
+        return role_membership(PICK(names), PICK(users), &texts);
+    }
+    return (struct acl){
+        .resource = PICK(resources),
+        .pattern = prng_below(&dice, 2) ? ACL_LITERAL : ACL_PREFIXED,
+        .operation = ACL_READ,
+        .permission = prng_below(&dice, 2) ? ACL_ALLOW : ACL_DENY,
+        .name = PICK(names),
+        .principal = PICK(users),
+        .host = PICK(hosts)};
+}
+
+static struct acl_filter filter_for(const struct acl *acl)
+{
+    return (struct acl_filter){.resource = (int8_t)acl->resource,
+                               .pattern = (int8_t)acl->pattern,
+                               .operation = (int8_t)acl->operation,
+                               .permission = (int8_t)acl->permission,
+                               .name = wire_str_of(acl->name),
+                               .principal = wire_str_of(acl->principal),
+                               .host = wire_str_of(acl->host)};
+}
+
+static void check_random_filter(void)
+{
+    static const int8_t patterns[] = {ACL_PATTERN_ANY, ACL_MATCH, ACL_MATCH,
+                                      ACL_LITERAL, ACL_PREFIXED};
+    const struct acl acl = random_acl();
+    struct acl_filter f = filter_for(&acl);
+    struct buffer found = {0}, expected = {0};
+    f.pattern = PICK(patterns);
+    f.resource = prng_below(&dice, 2) ? f.resource : (int8_t)ACL_RESOURCE_ANY;
+    f.name = prng_below(&dice, 4) ? f.name : WIRE_NULL_STR;
+    f.principal = prng_below(&dice, 2) ? f.principal : WIRE_NULL_STR;
+    f.host = prng_below(&dice, 2) ? f.host : WIRE_NULL_STR;
+    f.skips_memberships = prng_below(&dice, 4) == 0;
+    for (int i = 0; i < acls.n; i++) {
+        if (acl_filter_takes(&f, &acls.list[i])) {
+            buffer_append(&expected, &i, sizeof i);
+        }
+    }
+    (void)acls_select(&acls, &f, &found);
+    ck_assert(found.size == expected.size &&
+              (found.size == 0 ||
+               memcmp(found.data, expected.data, found.size) == 0));
+    buffer_free(&found);
+    buffer_free(&expected);
+}
+
+START_TEST(test_many__are_changed_and_selected_as_one_by_one)
+{
+    struct acls model = {0};
+    acls_clear(&acls);
+    prng_seed(&dice, 1);
+    for (int round = 0; round < 200; round++) {
+        struct acl batch[40];
+        int n = (int)prng_below(&dice, 41), n_changed = 0;
+        bool adds = prng_below(&dice, 2);
+        for (int i = 0; i < n; i++) {
+            batch[i] = random_acl();
+            n_changed += (adds ? acls_add : acls_remove)(&model, &batch[i]);
+        }
+        ck_assert_int_eq(
+            (adds ? acls_add_all : acls_remove_all)(&acls, batch, n),
+            n_changed);
+        acls_check(&acls);
+        bool same = acls.n == model.n;
+        for (int i = 0; i < model.n; i++) {
+            same &= acls_have(&acls, &model.list[i]);
+        }
+        ck_assert(same);
+        for (int i = 0; i < 10; i++) {
+            check_random_filter();
+        }
+    }
+    acls_clear(&model);
+    acls_clear(&acls);
+    arena_free(&texts);
+}
+END_TEST
+
+static struct acl numbered_member(int i)
+{
+    return role_membership("r", arena_printf(&texts, "User:u%05d", i), &texts);
+}
+
+START_TEST(test_many__fill_the_set_in_order_and_are_found_without_a_scan)
+{
+    static const int8_t patterns[] = {ACL_LITERAL, ACL_PATTERN_ANY, ACL_MATCH};
+    const int n = LIMIT_ACLS + 2;
+    struct acl *list = arena_array(&texts, (size_t)n, sizeof *list);
+    for (int i = 0; i < n; i++) {
+        list[i] = numbered_member(n - i);
+    }
+    list[1] = list[0];
+    acls_clear(&acls);
+    ck_assert_int_eq(acls_add_all(&acls, list, n), LIMIT_ACLS);
+    ck_assert(acls_have(&acls, &list[n - 2]));
+    ck_assert(!acls_have(&acls, &list[n - 1]));
+    for (size_t i = 0; i < sizeof patterns; i++) {
+        struct buffer found = {0};
+        struct acl_filter f = filter_for(&list[n / 2]);
+        f.pattern = patterns[i];
+        ck_assert_int_lt(acls_select(&acls, &f, &found), 100);
+        ck_assert_uint_eq(found.size, sizeof(int));
+        buffer_free(&found);
+    }
+    acls_clear(&acls);
+    arena_free(&texts);
+}
+END_TEST
+
 /* ---- in the metadata ----------------------------------------------------- */
 static struct image *image;
 static uint64_t version;
@@ -602,6 +731,63 @@ START_TEST(test_metadata__keep_them)
 }
 END_TEST
 
+START_TEST(test_metadata__applies_the_records_of_a_batch_in_order)
+{
+    const struct acl a = numbered_member(1), b = numbered_member(2);
+    struct buffer batch = {0};
+    image = image_new();
+    record_batch_begin(&batch);
+    record_put_acl(&batch, &a, true);
+    record_put_acl(&batch, &b, true);
+    record_put_acl(&batch, &b, false);
+    record_put_acl(&batch, &a, false);
+    record_put_acl(&batch, &b, true);
+    apply(batch.data, batch.size);
+    ck_assert_int_eq(image_acls(image)->n, 1);
+    ck_assert(acls_have(image_acls(image), &b));
+    buffer_free(&batch);
+    image_free(image);
+    arena_free(&texts);
+}
+END_TEST
+
+static void apply_members(int first, int n, bool there)
+{
+    struct buffer batch = {0};
+    record_batch_begin(&batch);
+    for (int i = first; i < first + n; i++) {
+        const struct acl acl = numbered_member(i);
+        record_put_acl(&batch, &acl, there);
+    }
+    apply(batch.data, batch.size);
+    buffer_free(&batch);
+}
+
+/* CPU time to add and remove one part of a change, in front of other ACLs. */
+static int64_t part_cost(int n_others)
+{
+    int64_t least = INT64_MAX;
+    image = image_new();
+    apply_members(LIMIT_METADATA_PART, n_others, true);
+    for (int round = 0; round < 5; round++) {
+        int64_t begin = thread_cpu_ns();
+        apply_members(0, LIMIT_METADATA_PART, true);
+        apply_members(0, LIMIT_METADATA_PART, false);
+        int64_t cost = thread_cpu_ns() - begin;
+        least = cost < least ? cost : least;
+    }
+    image_free(image);
+    arena_free(&texts);
+    return least;
+}
+
+START_TEST(test_metadata__a_batch_moves_the_other_acls_only_once)
+{
+    int64_t few = part_cost(200);
+    ck_assert_int_lt(part_cost(LIMIT_ACLS - LIMIT_METADATA_PART), 8 * few);
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("acl");
@@ -616,7 +802,13 @@ int main(void)
     tcase_add_test(t, test_super_users);
     tcase_add_test(t, test_networks);
     tcase_add_test(t, test_filters);
+    tcase_add_test(t, test_many__are_changed_and_selected_as_one_by_one);
+    tcase_add_test(
+        t, test_many__fill_the_set_in_order_and_are_found_without_a_scan);
     tcase_add_test(t, test_metadata__keep_them);
+    tcase_add_test(t, test_metadata__applies_the_records_of_a_batch_in_order);
+    tcase_add_test(t, test_metadata__a_batch_moves_the_other_acls_only_once);
+    tcase_set_timeout(t, 60);
     suite_add_tcase(s, t);
     SRunner *r = srunner_create(s);
     srunner_run_all(r, CK_NORMAL);

@@ -1,6 +1,7 @@
 /* Previews against a model of a cluster whose responses can fail or lag. */
 #include <check.h>
 #include <stdlib.h>
+#include <time.h>
 
 #include "metadata/security/roles.h"
 #include "net/api/security/acl_wire.h"
@@ -517,6 +518,41 @@ START_TEST(test_a_first_member__activates_the_acls_that_were_stored_before)
 }
 END_TEST
 
+static int64_t thread_cpu_ns(void)
+{
+    struct timespec used;
+    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
+    return (int64_t)used.tv_sec * 1000000000 + used.tv_nsec;
+}
+
+/* CPU time to preview a replaced member in each of `n` roles. The cheapest of
+ * two runs counts, because a virtual machine can be paused. */
+static int64_t replacement_cost(int n)
+{
+    int64_t least = INT64_MAX;
+    for (int round = 0; round < 2; round++) {
+        acls_clear(&cluster.acls);
+        for (int i = 0; i < n; i++) {
+            const char *role = arena_printf(&arena, "r%05d", i);
+            change_acl("add-acl", member(role, "User:bob"));
+            change_acl("remove-acl", stored(member(role, "User:ann")))->host =
+                WIRE_NULL_STR;
+        }
+        int64_t begin = thread_cpu_ns();
+        ck_assert(is_safe(run()));
+        int64_t cost = thread_cpu_ns() - begin;
+        least = cost < least ? cost : least;
+    }
+    return least;
+}
+
+START_TEST(test_many_roles__cost_about_as_much_each_as_few)
+{
+    int64_t few = replacement_cost(100);
+    ck_assert_int_lt(replacement_cost(4000), 40 * 5 * few);
+}
+END_TEST
+
 START_TEST(test_a_new_member__can_become_a_super_user)
 {
     cluster.super_users = "User:admin; Role:ops";
@@ -647,6 +683,7 @@ int main(void)
     tcase_add_test(
         tc, test_a_first_member__activates_the_acls_that_were_stored_before);
     tcase_add_test(tc, test_a_new_member__can_become_a_super_user);
+    tcase_add_test(tc, test_many_roles__cost_about_as_much_each_as_few);
     tcase_add_loop_test(tc, test_unread_roles__are_incomplete, 0, 2);
     tcase_add_test(
         tc, test_unread_super_users__are_incomplete_unless_they_are_hidden);

@@ -388,7 +388,8 @@ static int batch_size(const struct diff *d, enum diff_action action,
                       const struct diff_step *steps, size_t left)
 {
     int n = 0, partitions = 0;
-    /* A request is atomic, and one role's Deny may limit another's Allow. */
+    /* One role's Deny may limit another's Allow. Brokers apply a request in
+     * atomic parts of LIMIT_METADATA_PART, without waiting for the command. */
     if (d->changes_members && spec_is_acl(steps->item)) {
         return (int)MIN(left, LIMIT_METADATA_ITEMS);
     }

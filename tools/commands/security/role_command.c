@@ -41,7 +41,9 @@ const char role_remove_more[] = MEMBERS
     "Example:\n"
     "  flotilla role remove billing alice\n";
 const char role_delete_more[] =
-    "Removes the role's members and ACLs. It does not change super.users.\n";
+    "Removes the role's members and ACLs. It does not change super.users.\n"
+    "A large role is deleted in parts: its allows, then its members, then its\n"
+    "denies. If the command is interrupted, run it again.\n";
 
 /* The state of a command for one role. */
 struct role_call {
@@ -567,17 +569,17 @@ static void print_description(const struct role_call *c, const json_t *role)
     print_access(c, role);
 }
 
-/* Collects the role's members, and then its ACLs. Once the members are gone,
- * the ACLs apply to nobody, so a deletion that stops in between is safe. */
+/* Collects the role's members and ACLs, in the order in which to delete them.
+ */
 static bool find_role(struct role_call *c, int *status)
 {
     if (!acl_read_all(c->cli, &c->stored, status)) {
         return false;
     }
-    for (int members = 1; members >= 0; members--) {
+    for (enum acl_deletion_rank rank = 0; rank < ACL_DELETION_RANKS; rank++) {
         for (int i = 0; i < c->stored.n; i++) {
             const struct acl *acl = &c->stored.list[i];
-            if (is_of_role(acl, c->name) && acl_is_membership(acl) == members) {
+            if (is_of_role(acl, c->name) && acl_deletion_rank(acl) == rank) {
                 buffer_append(&c->changes, acl, sizeof *acl);
             }
         }
