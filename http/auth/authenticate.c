@@ -275,8 +275,14 @@ static void by_oidc_cookie(struct rest_call *call, struct http_text cookie,
                               ? invalid_session
                               : rest_oidc_session_problem(call, session);
     attempt_new(call, next)->session = session;
-    if (problem != NULL) {
+    if (session == NULL) {
         deny(call, problem);
+        return;
+    }
+    if (problem != NULL) {
+        /* Every session ends, so this is not logged as a failed login. */
+        call_of(call)->login->why = problem;
+        rest_after(call, LIMIT_REFUSAL_MS, next);
         return;
     }
     call_of(call)->identity.expires_ms = session->expires_ms;

@@ -43,7 +43,7 @@ export function NoAccess({ denial: { session, total } }: { denial: Denial }) {
   return (
     <Empty
       icon="lock"
-      title={`You may not see ${total ? "anything in this cluster" : "any topics"}`}
+      title={`You have no permission to see ${total ? "anything in this cluster" : "any topics"}`}
     >
       <span class="no-access">
         <span>

@@ -209,7 +209,7 @@ def test_a_person_without_permissions_is_told_why(start_site):
     for path, title in ("", "Overview"), ("topics", "Topics"):
         console.open(path)
         expect(console.main.locator("h1")).to_have_text(title)
-        console.shows("You may not see anything in this cluster")
+        console.shows("You have no permission to see anything in this cluster")
         for text in "You are the user oidc:nobody", "You have no roles", "ID token had no groups":
             console.shows(text)
         expect(console.main).not_to_contain_text(re.compile("No topics|to start|is healthy"))
@@ -221,7 +221,7 @@ def test_a_person_without_permissions_is_told_why(start_site):
 
     site.allow("User:oidc:nobody", 4, "kafka-cluster")
     console.open("")
-    console.shows("You may not see any topics")
+    console.shows("You have no permission to see any topics")
     expect(console.stat("Topics")).not_to_have_text("0")
 
     # The topic that the person may read does not exist yet.

@@ -22,7 +22,7 @@ def test_login_keeps_the_link_and_ends_with_the_user(visitor, cluster):
         visitor.open(path)
         visitor.shows("Permission denied")
     visitor.open("")
-    visitor.shows("You may not see anything in this cluster")
+    visitor.shows("You have no permission to see anything in this cluster")
     visitor.open("topics")
     visitor.click("Log out", visitor.page)
     log_in(PASSWORD)

@@ -251,7 +251,7 @@ def test_changed_cookies_are_denied(browser):
     assert not browser.session()["oidc_session_ended"]
 
 
-def test_300_groups_and_a_role_that_denies_one_of_them_later(browser, root):
+def test_300_groups_and_a_role_that_denies_one_of_them_later(cluster, browser, root):
     records = create(root, "orders", 2)
     add(root, acl(TOPIC, "orders", "Role:readers"), acl(TOPIC, "orders", "Role:barred", DENY))
     add(root, member("readers", "team-299"))
@@ -271,6 +271,7 @@ def test_300_groups_and_a_role_that_denies_one_of_them_later(browser, root):
     assert browser.session()["oidc_session_ended"]
     browser.log_in(groups=groups)
     browser.comes_to(records, 403)
+    assert "changed since the login" not in cluster.whole_log()  # no failed login
 
     # Removing a member needs no new login.
     for group, status in ("team-5", 200), ("team-299", 403):
