@@ -342,36 +342,30 @@ static int section_end(const struct acls *acls, const struct section *s)
     return low;
 }
 
-/* Binary search before `end`: returns the index of the first ACL that is not
- * before the section's ACLs for the principal `type` + `name`, or with `after`
- * the first that is after them. */
-static int principal_bound(const struct acls *acls, const struct section *s,
-                           const char *type, struct wire_str name, bool after,
-                           int end)
+/* Compares with the section's ACLs for the principal `type` + `name`. */
+static int principal_order(const struct acl *acl, const struct section *s,
+                           const char *type, struct wire_str name)
 {
-    int low = 0, high = end;
-    while (low < high) {
-        int mid = low + (high - low) / 2;
-        const struct acl *acl = &acls->list[mid];
-        int r = section_order(acl, s);
-        r = r != 0 ? r : acl_principal_order(acl->principal, type, name);
-        if (r < 0 || (r == 0 && after)) {
-            low = mid + 1;
-        } else {
-            high = mid;
-        }
-    }
-    return low;
+    int r = section_order(acl, s);
+    return r != 0 ? r : acl_principal_order(acl->principal, type, name);
 }
 
-static inline void weigh_principal(struct asking *a, const struct section *s,
-                                   const char *type, struct wire_str name,
-                                   int end)
+/* Applies those ACLs, last to first. They are before `end`. */
+static void weigh_principal(struct asking *a, const struct section *s,
+                            const char *type, struct wire_str name, int end)
 {
-    int at = principal_bound(a->acls, s, type, name, true, end);
-    int begin = principal_bound(a->acls, s, type, name, false, at);
-    while (at > begin) {
-        weigh(a, &a->acls->list[--at]);
+    const struct acl *list = a->acls->list;
+    int at = 0;
+    while (at < end) {
+        int mid = at + (end - at) / 2;
+        if (principal_order(&list[mid], s, type, name) <= 0) {
+            at = mid + 1;
+        } else {
+            end = mid;
+        }
+    }
+    while (at > 0 && principal_order(&list[at - 1], s, type, name) == 0) {
+        weigh(a, &list[--at]);
     }
 }
 
