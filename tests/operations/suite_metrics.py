@@ -170,7 +170,10 @@ class Metrics(Monitoring):
         self.started = (begun, time.time())
         self.client = self.connect()
         self.create(TOPIC, [1, 2, 3], [1, 2, 3])
+        survives = ("flotilla_cluster_survives_loss", "broker")
+        self.agree(1, lambda: {survives: 1})
         self.create("only-on-3", [3], [3], [3])
+        self.agree(1, lambda: {survives: 0})
 
     def traffic(self):
         before, begun = self.metrics(1), time.monotonic()
