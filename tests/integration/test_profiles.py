@@ -149,7 +149,8 @@ def test_precedence_and_prompts(user: User, start_cluster: Start, port: int) -> 
     assert "Profile prod does not exist" in user.run("topic list", 3)
     user.run(f"cluster health --local -D log.dirs={cluster.path(1, 'data')}")
     user.run("completion bash")
-    checked = user.run("server --check --strict-config -D log.dirs=d", FLOTILLA_PROFILE="prod")
+    config = cluster.path(1, "server.properties")
+    checked = user.run(f"server --check --strict-config --config {config}", FLOTILLA_PROFILE="prod")
     assert "profile" not in checked.replace(str(user.home), "")
 
     cluster_id = cluster.ask("cluster status")["cluster"]
