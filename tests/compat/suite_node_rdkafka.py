@@ -117,7 +117,7 @@ class NodeRdkafka:
         if child.returncode == -signal.SIGSEGV:
             self.report.outcome(suite, self.kept, spec, "fail", "the client crashed", 0)
             return
-        expect(ended, "%s did not end well: %s" % (spec, tail(text)))
+        expect(ended, f"{title or spec} exited early with status {child.returncode}: {tail(text)}")
         expect(not hung or (title and excused), "%s: %s" % (spec, hung))
 
     @staticmethod
