@@ -13,6 +13,7 @@ import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.errors.InvalidRecordStateException;
 import org.apache.kafka.common.errors.TransactionAbortableException;
+import org.apache.kafka.common.errors.UnknownMemberIdException;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
@@ -64,7 +65,14 @@ public final class Clients {
             }
         });
         while (true) {
-            consumer.poll(POLL);
+            try {
+                consumer.poll(POLL);
+            } catch (UnknownMemberIdException e) {
+                // A KIP-848 member was removed before it had fetched its committed offsets.
+                if (!"consumer".equals(settings.get("group.protocol"))) {
+                    throw e;
+                }
+            }
         }
     }
 
