@@ -46,6 +46,9 @@ PYTEST = "{python} -m pytest -q --build {build} tests/integration"
 INTEGRATION = PYTEST + "/test_*.py"
 FEATURES = PYTEST + " --ignore tests/integration/console --ignore-glob 'tests/integration/test_*'"
 LANGUAGES = "tests/integration/registry/test_registry_languages.py"
+CHAOS_COMMAND = "tests/integration/test_chaos_command.py"
+# The slow tests of each of these folders are a part of their own, so that a run can be resumed.
+LONG_FOLDERS = ("backup", "links", "monitoring", "registry", "tier")
 SUITE = "{python} tests/harness/run.py --build {build} --port {port} --set "
 UPGRADE = "{python} tests/operations/upgrade_test.py --build {build} --port {port} --patience 3"
 REHEARSAL = ("make/deps.sh e2fsprogs && {make} {build}/bench/slow_volume &&"
@@ -66,6 +69,12 @@ def upgrade(number: int, version: str) -> Part:
     command = f"{UPGRADE} --from {version}"
     what = f"rolling upgrade from release {version} under load, rollback, finalization"
     return Part(f"upgrade-{number}", CI, CLUSTER, what, command + " --short", command)
+
+
+def slow(name: str, what: str, command: str, *ignored: str) -> Part:
+    """The tests of a pytest command that CI leaves out."""
+    command += " -m 'slow and not benchmark'" + "".join(f" --ignore {path}" for path in ignored)
+    return Part(f"slow-{name}", ALL, CLUSTER, f"the slow tests of {what}", command)
 
 
 def target(name: str, kind: Kind, what: str, more: str = "", root: bool = False) -> Part:
@@ -137,9 +146,9 @@ PARTS = [
          f"{{make}} jepsen TIME={CHAOS_SECONDS or 90}",
          f"{{make}} jepsen TIME={CHAOS_SECONDS or 180}", root=True),
     Part("features", CI, CLUSTER, "the pytest tests in the subfolders of tests/integration",
-         FEATURES + " -m 'not slow'", FEATURES + f" -m 'not benchmark' --ignore {LANGUAGES}"),
+         FEATURES + " -m 'not slow'"),
     Part("integration", CI, CLUSTER, "the other pytest tests of tests/integration",
-         INTEGRATION + " -m 'not slow'", INTEGRATION),
+         INTEGRATION + " -m 'not slow'"),
     suite("security", CI, "TLS, SASL, ACLs, audit, first users"),
     suite("commands", CI, "our subcommands, invalid configurations, `flotilla dev`",
           sets="verbs,starts,dev"),
@@ -175,6 +184,14 @@ PARTS = [
     Part("false-failover", CI, ALONE, "with default timeouts, load and short pauses move no leader",
          "{python} -m pytest -q --build {build} tests/fault/test_false_failover.py"),
 
+    *(slow(name, f"tests/integration/{name}", f"{PYTEST}/{name}", LANGUAGES)
+      for name in LONG_FOLDERS),
+    slow("features", "the other subfolders of tests/integration", FEATURES,
+         *(f"tests/integration/{name}" for name in LONG_FOLDERS)),
+    slow("chaos-command", "`flotilla chaos`",
+         "{python} -m pytest -q --build {build} " + CHAOS_COMMAND),
+    slow("integration", "the other files of tests/integration",
+         PYTEST + " --ignore-glob 'tests/integration/*/*'", CHAOS_COMMAND),
     Part("integration-shards", ALL, CLUSTER, "the tests of `integration` with 1 to 16 shards",
          "VARY_SHARDS=1 " + INTEGRATION + " -m 'not slow'"),
     Part("chaos-gateway", ALL, CLUSTER, "faults while clients use a balancer and gateway listeners",
