@@ -55,15 +55,15 @@ class Zones(Members):
 
 
 class OnDisks(Zones):
-    """One rack. Each broker stores its data on its disk, or uses that as a second directory."""
+    """One rack. Each broker has a data directory on its disk of each of the sets."""
 
-    def __init__(self, build: str, port: int, disks: dict[int, Path], second: bool) -> None:
-        self.disks, self.second = disks, second
-        super().__init__(build, port, "a" * len(disks))
+    def __init__(self, build: str, port: int, *disks: dict[int, Path]) -> None:
+        self.disks = disks
+        super().__init__(build, port, "a" * len(disks[0]))
 
     def settings(self, node: int) -> dict[str, Any]:
-        first = self.path(node, "data") + "," if self.second else ""
-        return {**super().settings(node), "log.dirs": f"{first}{self.disks[node]}/data"}
+        directories = ",".join(f"{disk[node]}/data" for disk in self.disks)
+        return {**super().settings(node), "log.dirs": directories}
 
 
 class Load:
@@ -226,9 +226,14 @@ def used_percent(disk: Path) -> float:
 
 
 def fill_to(disk: Path, percent: float) -> None:
-    missing = (percent - used_percent(disk)) * shutil.disk_usage(disk).total / 100
+    """Fills in small steps, because the broker may be allocating its own files."""
     with (disk / "filler").open("ab") as filler:
-        os.posix_fallocate(filler.fileno(), filler.tell(), int(missing))
+        while used_percent(disk) < percent:
+            try:
+                os.posix_fallocate(filler.fileno(), os.fstat(filler.fileno()).st_size, 1 << 16)
+            except OSError:
+                if used_percent(disk) < percent:
+                    raise
 
 
 @pytest.mark.slow
@@ -237,7 +242,7 @@ def test_placement_avoids_and_relieves_a_full_broker(build: str, port: int, tmp_
         disk = {
             n: stack.enter_context(mount_small_disk(tmp_path / str(n), 400)) for n in range(1, 6)
         }
-        cluster = stack.enter_context(OnDisks(build, port, disk, second=False))
+        cluster = stack.enter_context(OnDisks(build, port, disk))
 
         def holders(topic: str) -> Counter[int]:
             return Counter(node for replicas in cluster.replicas(topic) for node in replicas)
@@ -279,7 +284,14 @@ def test_placement_avoids_and_relieves_a_full_broker(build: str, port: int, tmp_
 def test_a_full_directory_stops_only_its_partitions(build: str, port: int, tmp_path: Path) -> None:
     with contextlib.ExitStack() as stack:
         disk = {n: stack.enter_context(mount_small_disk(tmp_path / str(n), 100)) for n in (1, 2, 3)}
-        cluster = stack.enter_context(OnDisks(build, port, disk, second=True))
+        (tmp_path / "first").mkdir()
+        first = {
+            n: stack.enter_context(mount_small_disk(tmp_path / f"first/{n}", 1500)) for n in disk
+        }
+        cluster = stack.enter_context(OnDisks(build, port, first, disk))
+        # No broker is full, and none is empty enough to take replicas from a full one.
+        for path in first.values():
+            fill_to(path, 81)
         cluster.call("topic create one -p 1 -r 3")
         cluster.call("topic create two -p 1 -r 3")
         cluster.healthy()

@@ -114,7 +114,8 @@ static bool has_controller(const struct cli *cli, int *status)
     return false;
 }
 
-/* Explains why an empty plan leaves a disk full, if others are much emptier. */
+/* Explains why an empty plan leaves a broker full while others are much
+ * emptier, or a data directory full while its broker has space. */
 static void warn_of_full_brokers(const struct cli *cli,
                                  const struct nodes *nodes)
 {
@@ -124,16 +125,17 @@ static void warn_of_full_brokers(const struct cli *cli,
         any_has_space |=
             disk->total > 0 && !space_is_above(disk, SPACE_LOW_MARK, 0);
     }
-    for (int i = 0; i < nodes->n && any_has_space; i++) {
+    for (int i = 0; i < nodes->n; i++) {
         const struct node *n = &nodes->list[i];
-        if (space_is_above(&n->disk, SPACE_HIGH_MARK, 0)) {
+        bool full = space_is_above(&n->disk, SPACE_HIGH_MARK, 0);
+        if (full && any_has_space) {
             cli_fail(
                 cli, EXIT_DONE,
                 "Warning: Broker %d is %.0f%% full, but no other broker in "
                 "its rack can take any of its replicas. Add a broker there, "
                 "or free disk space.",
                 (int)n->id, space_used_percent(&n->disk, 0));
-        } else if (n->full_dir[0] != '\0') {
+        } else if (!full && n->full_dir[0] != '\0') {
             cli_fail(cli, EXIT_DONE,
                      "Warning: The data directory %s of broker %d is above "
                      "disk.high.percent, but its other directories have space. "
