@@ -27,6 +27,7 @@ class GatewayCluster(Members):
             "advertised.listeners": f"{direct},GATEWAY://{self.gateway}",
             "listener.security.protocol.map": f"PLAINTEXT:PLAINTEXT,GATEWAY:{self.protocol}",
             "gateway.listeners": "GATEWAY",
+            "disk.high.percent": 100,  # a nearly full test machine must not change the placement
             "group.initial.rebalance.delay.ms": 100,
             "offsets.topic.num.partitions": 6,
             "transaction.state.log.num.partitions": 6,

@@ -17,7 +17,7 @@ def create(cluster, topic):
         lambda found: all(p["leader"] == p["replicas"][0] for p in found),
     )
     leaders = [p["leader"] for p in partitions]
-    assert set(leaders) == {1, 2, 3}
+    assert set(leaders) == {1, 2, 3}, partitions
     return leaders
 
 
