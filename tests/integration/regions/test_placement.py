@@ -55,7 +55,7 @@ class Zones(Members):
 
 
 class OnDisks(Zones):
-    """One rack. Each broker has a data directory on its disk of each of the sets."""
+    """One rack. Each of `disks` gives every broker one data directory."""
 
     def __init__(self, build: str, port: int, *disks: dict[int, Path]) -> None:
         self.disks = disks
