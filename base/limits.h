@@ -61,8 +61,8 @@
 #define LIMIT_TLS_PIECE ((size_t)64 << 10)
 /* The same between brokers: few connections, which carry most of the bytes. */
 #define LIMIT_TLS_PEER_PIECE ((size_t)256 << 10)
-/* Time for each of them: who dials waits a second at most, and whoever says
- * nothing is not to keep brokers out. */
+/* Time for the first message of a handshake between brokers. It is short, so
+ * that silent connections cannot keep brokers out. */
 #define LIMIT_PEER_HANDSHAKE_MS 1500
 /* Bytes of one entry's payload, and so the most that max.message.bytes may be.
  * Users of Kafka set 10 to 20 MB; what is larger keeps everybody else waiting.

@@ -35,6 +35,7 @@ struct tls_stream {
     struct env_stream *inner;
     struct tls_session *session; /* NULL: on a worker, or moved */
 
+    bool connected; /* an outgoing stream's TCP connection */
     bool shaking;
     struct tls_stream *prev, *next; /* links in env_tls.shaking */
     bool queued; /* the handshake waits for a later loop iteration */
@@ -42,6 +43,7 @@ struct tls_stream {
     /* The deadline stands still while the handshake waits for this side. */
     struct env_timer deadline;
     uint64_t left_ms, resumed_ms;
+    bool answered;     /* an incoming stream's hello has been answered */
     bool awaits_hello; /* a client's stream on which nothing was sent yet */
     struct tls_hello hello;
     size_t hello_bytes; /* read since the hello was queued */
@@ -449,6 +451,13 @@ static bool take_handshake_budget(struct env_tls *all)
 static void handshake_stepped(struct tls_stream *s, enum tls_result result)
 {
     char why[256];
+    /* Do not waste the signature on a client or a broker that is late. */
+    if (s->cb != NULL && !s->answered &&
+        tls_session_out(s->session)->size > 0) {
+        s->answered = true;
+        deadline_pause(s);
+        s->left_ms = LIMIT_HANDSHAKE_MS;
+    }
     deadline_resume(s);
     switch (result) {
         case TLS_WANTS_MORE:
@@ -494,9 +503,6 @@ static void hello_done(struct tls_hello *hello, enum tls_result result)
 {
     struct tls_stream *s = hello->arg;
     s->awaits_hello = tls_session_out(s->session)->size == 0;
-    if (!s->awaits_hello) { /* do not waste the signature on a late client */
-        s->left_ms = LIMIT_HANDSHAKE_MS;
-    }
     handshake_stepped(s, result);
     if (!s->closing) {
         env_stream_resume(s->inner);
@@ -602,6 +608,7 @@ static void inner_connected(struct env_stream *inner, enum err status)
     if (status != ERR_OK) {
         handshake_fail(s, status, "");
     } else {
+        s->connected = true;
         handshake_step(s);
     }
 }
@@ -820,6 +827,12 @@ bool env_tls_is_host(const struct env_stream *stream, const char *host)
 void env_tls_why(const struct env_stream *stream, char *out, size_t size)
 {
     tls_session_why(session_of(stream), out, size);
+}
+
+bool env_tls_is_connected(const struct env_stream *stream)
+{
+    ASSERT(stream->impl == &tls_impl);
+    return ((const struct tls_stream *)stream)->connected;
 }
 
 bool env_tls_is_corrupt(const struct env_stream *stream)

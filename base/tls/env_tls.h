@@ -39,8 +39,8 @@ void env_tls_accept(struct env_tls *all, struct env_stream *inner,
 MUST_USE bool env_tls_subject(const struct env_stream *stream, char **out);
 
 /* ---- between brokers ----------------------------------------------------- */
-/* As env_tls_accept, but the timeout is LIMIT_PEER_HANDSHAKE_MS, and plaintext
- * connections are accepted too. */
+/* As env_tls_accept, but the first message must arrive within
+ * LIMIT_PEER_HANDSHAKE_MS, and plaintext connections are accepted too. */
 void env_tls_accept_any(struct env_tls *all, struct env_stream *inner,
                         struct tls_context *context, env_tls_cb cb, void *arg);
 /* As env_stream_connect. The stream is connected once the handshake is complete
@@ -59,6 +59,8 @@ bool env_tls_is_host(const struct env_stream *stream, const char *host);
 /* The TLS error message, or "" if TLS has not failed. The stream must still
  * exist. */
 void env_tls_why(const struct env_stream *stream, char *out, size_t size);
+/* Whether the TCP connection of env_tls_connect has been established. */
+bool env_tls_is_connected(const struct env_stream *stream);
 /* Whether a received record failed its integrity check. False for a stream
  * without TLS. */
 bool env_tls_is_corrupt(const struct env_stream *stream);

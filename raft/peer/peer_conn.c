@@ -455,9 +455,9 @@ static void conn_not_open(struct peer_conn *conn, enum err status)
     if (why[0] != '\0')
         conn_lose(conn, false, why);
     else if (conn->tls && status == ERR_CLOSED)
-        conn_lose(
-            conn, false,
-            "the peer does not accept TLS: set peer.tls=accept on that broker");
+        conn_lose(conn, false,
+                  "the peer closed the connection during the TLS handshake; if "
+                  "it has no TLS, set peer.tls=accept on that broker");
     else
         conn_lose(conn, true, why_not_connected(status));
 }
@@ -533,6 +533,11 @@ void peer_conn_admit(struct peer_conn *conn)
 const struct env_stream *peer_conn_stream(const struct peer_conn *conn)
 {
     return conn->stream;
+}
+
+bool peer_conn_is_connected(const struct peer_conn *conn)
+{
+    return conn->open || (conn->tls && env_tls_is_connected(conn->stream));
 }
 
 bool peer_conn_is_corrupt(const struct peer_conn *conn)

@@ -40,6 +40,8 @@ struct peer_conn *peer_conn_accept(struct env *env, struct env_stream *stream,
                                    const struct peer_conn_ops *ops, void *arg);
 void peer_conn_admit(struct peer_conn *conn);
 const struct env_stream *peer_conn_stream(const struct peer_conn *conn);
+/* Whether TCP has connected. The TLS handshake may still be running. */
+bool peer_conn_is_connected(const struct peer_conn *conn);
 /* Whether the connection was lost because received bytes failed a checksum. */
 bool peer_conn_is_corrupt(const struct peer_conn *conn);
 /* No part of a frame has been read. */

@@ -4,12 +4,15 @@
 #include "raft/peer/transport_impl.h"
 
 #include <stdio.h>
+#include <sys/param.h>
 
 #include "base/assert.h"
 #include "base/log/log.h"
 #include "raft/limits.h"
 
 #define DIAL_MS 1000 /* timeout for connecting and the hello */
+/* The most that an attempt is extended by once the peer has accepted it. */
+#define EXTENSION_MAX_MS 7000
 #define BACKOFF_FIRST_MS 50
 #define BACKOFF_MAX_MS 1000
 /* The minimum interval between identical log messages about a peer. */
@@ -251,7 +254,7 @@ static void link_accepted(struct link *link, const struct peer_hello *hello)
         link->incarnation != 0 && link->incarnation != hello->incarnation;
     link->state = LINK_UP;
     link->incarnation = hello->incarnation;
-    link->backoff_ms = 0;
+    link->backoff_ms = link->extension_ms = 0;
     link->up_ms = env_now_ms(peer->t->env);
     env_timer_stop(&link->timer);
     peer->n_shards = hello->n_shards;
@@ -380,6 +383,7 @@ static void link_dial(struct link *link)
     struct transport *t = peer->t;
     struct tls_context *context = NULL;
     link->state = LINK_DIALLING;
+    link->extended = false;
     link->tls = t->tls != NULL && !link->plain_next && !is_plain_peer(link);
     security_dial(link);
     if (link->tls)
@@ -407,13 +411,32 @@ void link_dial_later(struct link *link)
     env_timer_start(&link->timer, delay);
 }
 
+/* Each attempt that connects but times out doubles the time for the next one.
+ * Otherwise the abandoned handshakes of many shards could keep a slow broker
+ * too busy to ever complete one. Attempts that do not connect stay short, so
+ * that the end of a network partition is noticed soon. */
+static void link_dial_expired(struct link *link)
+{
+    ASSERT(link->extension_ms <= EXTENSION_MAX_MS);
+    if (peer_conn_is_connected(link->conn)) {
+        if (!link->extended && link->extension_ms > 0) {
+            link->extended = true;
+            env_timer_start(&link->timer, link->extension_ms);
+            return;
+        }
+        link->extension_ms =
+            MIN(2 * link->extension_ms + DIAL_MS, EXTENSION_MAX_MS);
+    }
+    link_close(link, "the connection attempt timed out");
+}
+
 void link_timer(struct env_timer *timer)
 {
     struct link *link = timer->arg;
     if (link->state == LINK_WAITING)
         link_dial(link);
     else if (link->state == LINK_DIALLING)
-        link_close(link, "the connection attempt timed out");
+        link_dial_expired(link);
 }
 
 void peer_move(struct peer *peer, const char *address)

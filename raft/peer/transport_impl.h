@@ -27,6 +27,8 @@ struct link {
     struct peer_conn *conn; /* when dialling or up */
     struct env_timer timer; /* backoff; limit of dialling */
     uint32_t backoff_ms;    /* of the next attempt; 0: at once */
+    uint32_t extension_ms;  /* more time for an attempt that has connected */
+    bool extended;          /* this attempt has been given that time */
     bool ping_sent;         /* and not answered */
     uint64_t pinged_ms;     /* when */
     uint64_t up_ms;         /* when it was last up */

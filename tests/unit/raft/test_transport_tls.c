@@ -506,6 +506,19 @@ START_TEST(test_refused__who_takes_the_place_of_another)
 }
 END_TEST
 
+/* Round trips of 0.8 s stand for any reason why a handshake takes seconds, such
+ * as many shards that connect at once with little CPU. */
+START_TEST(test_slow_handshakes_succeed)
+{
+    const enum transport_tls tls =
+        _i ? TRANSPORT_TLS_REQUIRED : TRANSPORT_PLAIN;
+    sim_net_delay(sim, NULL, NULL, 400 * SIM_MS, SIM_MS);
+    start(tls, tls, tls);
+    sim_run_for(sim, 20 * SIM_S);
+    expect_all_up();
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("transport_tls");
@@ -521,6 +534,11 @@ int main(void)
     tcase_add_test(t, test_refused__in_the_middle_of_the_handshake);
     tcase_add_test(t, test_refused__who_takes_the_place_of_another);
     tcase_add_loop_test(t, test_accepted__whose_certificate_is_no_good, 0, 2);
+    suite_add_tcase(s, t);
+    t = tcase_create("slow");
+    tcase_add_checked_fixture(t, setup, teardown);
+    tcase_set_timeout(t, 60);
+    tcase_add_loop_test(t, test_slow_handshakes_succeed, 0, 2);
     suite_add_tcase(s, t);
     SRunner *r = srunner_create(s);
     srunner_run_all(r, CK_NORMAL);
