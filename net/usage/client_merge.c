@@ -8,9 +8,6 @@
 
 #define N_NAMES 6
 #define KEY_MAX (N_NAMES * (1 + LIMIT_USAGE_NAME))
-/* Flags that are this much older than others of the same client are outdated,
- * such as those from a former leader. */
-#define FLAGS_VALID_MS 60000
 
 struct merged_client {
     struct describe_topic_usage_response_client row; /* names point to `key` */
@@ -89,9 +86,9 @@ void client_merge_add(struct client_merge *merge,
         return;
     }
     struct describe_topic_usage_response_client *sum = &to->row;
-    if (!to->listed || row->idle_ms < sum->idle_ms - FLAGS_VALID_MS) {
+    if (!to->listed || row->idle_ms < sum->idle_ms - CLIENT_FLAGS_VALID_MS) {
         sum->flags = row->flags;
-    } else if (row->idle_ms - FLAGS_VALID_MS <= sum->idle_ms) {
+    } else if (row->idle_ms - CLIENT_FLAGS_VALID_MS <= sum->idle_ms) {
         sum->flags |= row->flags;
     }
     sum->idle_ms = to->listed ? MIN(sum->idle_ms, row->idle_ms) : row->idle_ms;

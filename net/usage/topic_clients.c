@@ -52,6 +52,8 @@ struct row {
     struct client_use total;
     int64_t seen_ms, queued_ms;
     int64_t window_ms, window_bytes, earlier_bytes;
+    int64_t flags_since_ms;
+    int recent_flags; /* those of total.flags that were seen since then */
     struct row *prev, *next;
     UT_hash_handle hh;
 };
@@ -266,7 +268,7 @@ static struct row *insert_row(struct topic_clients *table,
     row->key = *key;
     row->topic = (struct topic *)topic_clients_topic(table, &key->topic);
     row->seen_ms = USAGE_NEVER;
-    row->queued_ms = row->window_ms = table->now_ms;
+    row->queued_ms = row->window_ms = row->flags_since_ms = table->now_ms;
     HASH_ADD_BYHASHVALUE(hh, table->rows, key, sizeof *key, hash, row);
     DL_APPEND(*queue_of(key->client), row);
     key->client->refs++;
@@ -390,6 +392,20 @@ static void advance_window(struct row *row, int64_t now_ms)
     }
 }
 
+/* Processes with the same client id and host share a row, so one request must
+ * not clear the flags of another. */
+static void add_flags(struct row *row, int flags, int64_t now_ms)
+{
+    int64_t n = (now_ms - row->flags_since_ms) / CLIENT_FLAGS_VALID_MS;
+    if (n > 0) {
+        row->total.flags = n == 1 ? row->recent_flags : 0;
+        row->recent_flags = 0;
+        row->flags_since_ms += n * CLIENT_FLAGS_VALID_MS;
+    }
+    row->recent_flags |= flags;
+    row->total.flags |= flags;
+}
+
 void topic_clients_add(struct topic_clients *table, const struct uuid *topic,
                        enum client_role role, struct client_use use)
 {
@@ -412,7 +428,7 @@ void topic_clients_add(struct topic_clients *table, const struct uuid *topic,
     row->total.bytes += use.bytes;
     row->total.records += use.records;
     if (use.flags != CLIENT_SAME_FLAGS) {
-        row->total.flags = use.flags;
+        add_flags(row, use.flags, table->now_ms);
     }
     if (role <= ROLE_READS) {
         row->topic->use.used_ms = table->now_ms;

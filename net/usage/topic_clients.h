@@ -42,6 +42,9 @@ enum client_flag {
 };
 /* In place of flags, for a request that failed and so shows nothing new. */
 #define CLIENT_SAME_FLAGS (-1)
+/* Flags that are this much older than others of the same client are outdated,
+ * such as those from a former leader, or from before a change of settings. */
+#define CLIENT_FLAGS_VALID_MS 60000
 
 struct client_use {
     int64_t bytes, records;

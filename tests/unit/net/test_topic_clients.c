@@ -149,6 +149,50 @@ START_TEST(test_the_rate_follows_recent_traffic)
 }
 END_TEST
 
+static void take_flags(void *flags, const struct client_row *row)
+{
+    *(int *)flags = row->total.flags;
+}
+
+/* The flags of the table's only row after a request with these. */
+static int flags_after(struct topic_clients *table, int flags, int64_t now_ms)
+{
+    const struct uuid topic = topic_id(0);
+    const struct usage_client client = {WIRE_STR("shop"), WIRE_STR("rdkafka"),
+                                        WIRE_STR("10.0.0.1")};
+    topic_clients_select(table, 0, client, WIRE_STR("lib 1"), now_ms);
+    topic_clients_add(table, &topic, ROLE_WRITES,
+                      (struct client_use){.flags = flags});
+    topic_clients_each_row(table, now_ms, take_flags, &flags);
+    return flags;
+}
+
+START_TEST(test_a_safe_producer_does_not_hide_a_risky_one_of_the_same_name)
+{
+    struct topic_clients *table = topic_clients_new();
+    int64_t now_ms = 0;
+    for (; now_ms < 600000; now_ms += 1000) {
+        if (now_ms % 50000 == 0) {
+            flags_after(table, CLIENT_ACKS_1, now_ms);
+        }
+        ck_assert_int_eq(flags_after(table, 0, now_ms), CLIENT_ACKS_1);
+    }
+    /* The risky producer has stopped. */
+    for (; now_ms < 670000; now_ms += 1000) {
+        flags_after(table, 0, now_ms);
+    }
+    ck_assert_int_eq(flags_after(table, 0, now_ms), 0);
+
+    /* An idle client keeps its flags until it returns with other settings. */
+    flags_after(table, CLIENT_ACKS_0, now_ms);
+    now_ms += 3600000;
+    ck_assert_int_eq(flags_after(table, CLIENT_SAME_FLAGS, now_ms),
+                     CLIENT_ACKS_0);
+    ck_assert_int_eq(flags_after(table, 0, now_ms), 0);
+    topic_clients_free(table);
+}
+END_TEST
+
 START_TEST(test_known_problems)
 {
     static const struct {
@@ -188,6 +232,8 @@ int main(void)
                         2);
     tcase_add_test(t, test_only_writers_and_readers_use_a_topic);
     tcase_add_test(t, test_the_rate_follows_recent_traffic);
+    tcase_add_test(
+        t, test_a_safe_producer_does_not_hide_a_risky_one_of_the_same_name);
     tcase_add_test(t, test_known_problems);
     suite_add_tcase(s, t);
     SRunner *r = srunner_create(s);
