@@ -93,6 +93,13 @@ static enum kafka_error raise_level(const struct cli *cli,
     } else {
         snprintf(text, sizeof text, "%s", client_why());
     }
+    /* A controller that does not know the level rejects it as out of range. */
+    if (strstr(text, "The cluster only supports versions") != NULL) {
+        snprintf(text, sizeof text,
+                 "The cluster cannot be upgraded to feature level %u yet: the "
+                 "controller runs an older release.",
+                 level);
+    }
     size_t begin = strlen(FEATURES_REFUSED);
     snprintf(why, why_size, "%s",
              strncmp(text, FEATURES_REFUSED, begin) == 0 ? text + begin : text);
