@@ -1146,7 +1146,7 @@ static void begin_wanted(struct partition_shard *shard)
  * after it, round and round. A few partitions are looked at a time. */
 static void scrub_next(struct partition_shard *shard)
 {
-    struct partition_link *l = shard->scrub.next;
+    struct partition_link *l = shard->scrub.next, *first = NULL;
     for (int i = 0; i < SCRUB_LOOKS; i++, l = l->next) {
         if (l == NULL || l == &shard->partitions) {
             l = shard->partitions.next;
@@ -1154,9 +1154,10 @@ static void scrub_next(struct partition_shard *shard)
         if (l == &shard->partitions) {
             return; /* there is none */
         }
-        if (scrub_partition(LINK_OF(struct partition, link, l))) {
+        if (l == first || scrub_partition(LINK_OF(struct partition, link, l))) {
             break;
         }
+        first = first != NULL ? first : l;
     }
     shard->scrub.next = l;
 }
