@@ -12,3 +12,13 @@ def tool(cluster: Members, line: str, stdin: str = "") -> subprocess.CompletedPr
     words = shlex.split(line)
     bootstrap = [] if "-b" in words else ["-b", cluster.bootstrap]
     return capture([cluster.binary, *words, *bootstrap], input=stdin, text=True, timeout=120)
+
+
+def wait_for_prompt(process: subprocess.Popen[bytes]) -> bytes:
+    """Returns a command's standard error up to its next confirmation prompt."""
+    text = b""
+    while not text.endswith(b"[y/N] "):
+        byte = process.stderr.read(1)
+        assert byte, text
+        text += byte
+    return text

@@ -6,6 +6,7 @@ import subprocess
 import time
 
 import pytest
+from command_line import wait_for_prompt
 
 WAIT_SECONDS = 5
 
@@ -17,7 +18,7 @@ def test_the_time_at_a_prompt_does_not_count_towards_the_timeout(start_cluster):
     keyboard, terminal = pty.openpty()
     command = cluster.command(f"user delete alice --wait {WAIT_SECONDS}")
     with subprocess.Popen(command, stdin=terminal, stderr=subprocess.PIPE) as process:
-        assert b"[y/N]" in process.stderr.read1()
+        wait_for_prompt(process)
         time.sleep(WAIT_SECONDS)  # the operator thinks it over
         os.write(keyboard, b"y\n")
         errors = process.communicate(timeout=60)[1]

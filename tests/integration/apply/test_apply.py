@@ -9,7 +9,7 @@ import signal
 import subprocess
 
 import pytest
-from command_line import tool
+from command_line import tool, wait_for_prompt
 from gateway_cluster import GatewayCluster
 from harness import until
 from members import TOLERATE_STALLS, Members
@@ -367,21 +367,13 @@ def test_changes_during_the_prompt_are_compared_and_confirmed_again(start_cluste
     command = [cluster.binary, "apply", "-f", path, "-b", cluster.bootstrap, "--prune=topics"]
     keyboard, terminal = pty.openpty()
     with subprocess.Popen([*command, "--all"], stdin=terminal, stderr=subprocess.PIPE) as process:
-
-        def wait_for_prompt():
-            text = b""
-            while not text.endswith(b"[y/N] "):
-                byte = process.stderr.read(1)
-                assert byte, text
-                text += byte
-
         try:
-            wait_for_prompt()
+            wait_for_prompt(process)
             cluster.call("topic create new -p 1")
             cluster.call("topic delete old --yes")
             cluster.call("topic create old")
             os.write(keyboard, b"y\n")
-            wait_for_prompt()
+            wait_for_prompt(process)
             assert "name: old" in export(cluster)
             os.write(keyboard, b"y\n")
             assert process.wait(120) == 0

@@ -7,6 +7,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
+from command_line import wait_for_prompt
 from folder_bucket import FolderBucket
 from harness import ROOT, comes_to, until
 from release import release
@@ -162,10 +163,7 @@ def test_the_prompt_skips_an_offline_partition_and_limits_the_deletion(tier_clus
     terminal, stdin = pty.openpty()
     command = cluster.command("tier free --wait 10")
     with subprocess.Popen(command, stdin=stdin, stderr=subprocess.PIPE) as process:
-        said = b""
-        while b"[y/N]" not in said:
-            said += (more := process.stderr.read1())
-            assert more, said
+        said = wait_for_prompt(process)
         cluster.call("topic trim b --before 200 --yes")
         os.write(terminal, b"y\n")
     os.close(terminal)
