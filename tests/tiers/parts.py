@@ -71,10 +71,10 @@ def upgrade(number: int, version: str) -> Part:
     return Part(f"upgrade-{number}", CI, CLUSTER, what, command + " --short", command)
 
 
-def slow(name: str, what: str, command: str, *ignored: str) -> Part:
+def slow(name: str, what: str, command: str, *ignored: str, kind: Kind = CLUSTER) -> Part:
     """The tests of a pytest command that CI leaves out."""
     command += " -m 'slow and not benchmark'" + "".join(f" --ignore {path}" for path in ignored)
-    return Part(f"slow-{name}", ALL, CLUSTER, f"the slow tests of {what}", command)
+    return Part(f"slow-{name}", ALL, kind, f"the slow tests of {what}", command)
 
 
 def target(name: str, kind: Kind, what: str, more: str = "", root: bool = False) -> Part:
@@ -188,8 +188,8 @@ PARTS = [
       for name in LONG_FOLDERS),
     slow("features", "the other subfolders of tests/integration", FEATURES,
          *(f"tests/integration/{name}" for name in LONG_FOLDERS)),
-    slow("chaos-command", "`flotilla chaos`",
-         "{python} -m pytest -q --build {build} " + CHAOS_COMMAND),
+    slow("chaos-command", "`flotilla chaos`, which must find bugs within a time limit",
+         "{python} -m pytest -q --build {build} " + CHAOS_COMMAND, kind=BENCHMARK),
     slow("integration", "the other files of tests/integration",
          PYTEST + " --ignore-glob 'tests/integration/*/*'", CHAOS_COMMAND),
     Part("integration-shards", ALL, CLUSTER, "the tests of `integration` with 1 to 16 shards",
