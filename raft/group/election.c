@@ -14,6 +14,8 @@
 /* Elections follow each other quickly for this long after somebody went or came
  * back; then rarely, there is no majority to be had. */
 #define URGENT_MS 3000
+/* What each lost candidacy adds to those short timeouts. */
+#define BACKOFF_MS 300u
 
 /* In the order in which replicas are to lead. */
 static unsigned own_rank(const struct group *g)
@@ -40,6 +42,15 @@ static unsigned disk_ms(const struct group *g)
                                          : g->raft.election_timeout;
 }
 
+/* A candidate that has won the pre-vote but not the vote may have retried
+ * while the votes were still queued on a saturated link. */
+static unsigned backoff_ms(const struct group *g)
+{
+    unsigned n = g->election.n_candidacies;
+
+    return n > 1 ? BACKOFF_MS * (n - 1) : 0;
+}
+
 /* Until the next election when all who can vote are thought to be there. */
 static unsigned soon_ms(const struct group *g)
 {
@@ -64,7 +75,7 @@ static unsigned random_timeout_ms(struct group *g)
 
     if (g->election.urgent_until_ms > group_now(g))
         return (unsigned)(150 + 100 * rank + (int)(random % 100)) +
-               travel_ms(g) * (unsigned)(rank + 1) + disk_ms(g);
+               travel_ms(g) * (unsigned)(rank + 1) + disk_ms(g) + backoff_ms(g);
     if (rank >= n || step <= 0)
         return (unsigned)(min + (int)(random % (uint64_t)(max - min + 1)));
     return (unsigned)(min + step * rank + (int)(random % (uint64_t)step));
@@ -72,7 +83,18 @@ static unsigned random_timeout_ms(struct group *g)
 
 void election_draw_timeout(struct group *g)
 {
+    const struct raft *r = &g->raft;
+
+    if (r->state == RAFT_CANDIDATE && !r->candidate_state.in_pre_vote)
+        g->election.n_candidacies++;
     g->election.timeout_ms = random_timeout_ms(g);
+}
+
+static void shorten_timeouts(struct group *g, uint64_t ms)
+{
+    g->election.urgent_until_ms = group_now(g) + ms;
+    g->election.n_candidacies = 0;
+    group_activate(g, ms);
 }
 
 static void elect_soon(struct group *g)
@@ -82,8 +104,7 @@ static void elect_soon(struct group *g)
     ASSERT(r->state == RAFT_FOLLOWER || r->state == RAFT_CANDIDATE);
     g->election.timeout_ms = soon_ms(g);
     r->election_timer_start = group_now(g);
-    g->election.urgent_until_ms = group_now(g) + URGENT_MS;
-    group_activate(g, URGENT_MS);
+    shorten_timeouts(g, URGENT_MS);
 }
 
 void group_has_leader(struct group *g)
@@ -136,8 +157,7 @@ void group_campaign_in(struct group *g, uint64_t ms)
         (unsigned)ms + 300 * rank +
         (ms == 0 ? 0 : (unsigned)(env_random(g->host->env) % 100));
     r->election_timer_start = group_now(g);
-    g->election.urgent_until_ms = group_now(g) + ms + 3000;
-    group_activate(g, ms + 3000);
+    shorten_timeouts(g, ms + URGENT_MS);
     if (ms == 0)
         group_tick(g);
 }

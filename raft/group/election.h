@@ -17,6 +17,7 @@ struct group_election {
     /* The term and time of the last election that this replica won. */
     uint64_t leader_term, leader_since_ms;
     uint64_t urgent_until_ms; /* election timeouts are short until this time */
+    unsigned n_candidacies;   /* terms begun while the timeouts are short */
     unsigned timeout_ms;      /* passed to libraft before each tick */
 };
 

@@ -199,6 +199,39 @@ START_TEST(fails_over_quickly)
 }
 END_TEST
 
+/* Lets `ms` pass, and then delivers the messages that were waiting before. */
+static void run_with_queues(int ms)
+{
+    int n = 0;
+
+    for (const struct lab_message *m = lab->messages; m != NULL; m = m->next)
+        n++;
+    for (; ms > 0; ms -= 50) {
+        lab_pass(lab, 50);
+        lab_tick(lab, B);
+        lab_tick(lab, C);
+    }
+    while (n-- > 0)
+        lab_deliver(lab, -1, -1, 0);
+    lab_sync(lab, B);
+    lab_sync(lab, C);
+}
+
+/* On saturated links, votes take longer than the first retry of an election. */
+START_TEST(fails_over_when_votes_are_queued)
+{
+    const int one_way_ms = 250;
+    int ms = 0;
+
+    lab_crash(lab, A, 0);
+    raft_host_peer_down(lab->nodes[B].host, A);
+    raft_host_peer_down(lab->nodes[C].host, A);
+    for (; lab_leader(lab) < 0 && ms < 10000; ms += one_way_ms)
+        run_with_queues(one_way_ms);
+    ck_assert_int_le(ms, 2500);
+}
+END_TEST
+
 /* Who has a leader is in no haste any more, however soon it would have asked
  * for votes itself. */
 START_TEST(haste_ends_with_a_leader)
@@ -678,6 +711,7 @@ int main(void)
     tcase_add_test(tc, commits_are_told_together);
     tcase_add_test(tc, durable_before_commit);
     tcase_add_test(tc, fails_over_quickly);
+    tcase_add_test(tc, fails_over_when_votes_are_queued);
     tcase_add_test(tc, haste_ends_with_a_leader);
     tcase_add_test(tc, elects_when_a_vote_is_back);
     tcase_add_test(tc, leadership_returns);
