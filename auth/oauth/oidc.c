@@ -104,7 +104,7 @@ bool oidc_is_console_page(const char *page)
     while (page[n] > ' ' && page[n] <= '~') {
         n++;
     }
-    return page[n] == '\0' && n <= LIMIT_OIDC_PAGE &&
+    return n <= LIMIT_OIDC_PAGE && page[n] == '\0' &&
            strncmp(page, "#/", 2) == 0;
 }
 

@@ -39,6 +39,7 @@ const struct parsed_schema *schema_parse_new(const struct schema_format *format,
     ASSERT(parsed != NULL ? parsed->format == format : broken != NULL);
     *why = NULL;
     if (parsed != NULL) {
+        /* cppcheck-suppress returnDanglingLifetime ; it is in the arena */
         return parsed;
     }
     source.lax = true;

@@ -94,6 +94,7 @@ int open(const char *path, int flags, ...)
 DIR *opendir(const char *path)
 {
     look_up(path);
+    /* cppcheck-suppress CastIntegerToAddressAtReturn ; NEXT has its type */
     return NEXT(opendir)(path);
 }
 

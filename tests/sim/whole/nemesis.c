@@ -401,6 +401,7 @@ static void jump_clock(struct world *w, struct whole_broker *b)
     }
     int64_t ms =
         (int64_t)prng_between(&w->prng, 0, 2 * (uint64_t)hour_ms) - hour_ms;
+    /* cppcheck-suppress nullPointer ; b is NULL only with a wrong clock */
     sim_node_set_wall_offset_ms(b->node, ms);
     queue_note_clock(w, ms);
 }

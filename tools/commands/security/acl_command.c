@@ -466,7 +466,7 @@ static void dry_remove(struct removal *x,
 static void preview_removal(struct removal *x,
                             const struct delete_acls_request_filter *f)
 {
-    for (int deny = 0; deny <= !x->removed_deny; deny++) {
+    for (int deny = 0; deny < (x->removed_deny ? 1 : 2); deny++) {
         const struct preview_changes_request_acl acl = {
             .resource_type = f->resource_type_filter,
             .resource_name = f->resource_name_filter,
