@@ -118,9 +118,10 @@ PARTS = [
     Part("quick-start", CHECK, CLUSTER, "three real brokers, of which one is killed",
          PYTEST + "/test_quick_start.py"),
 
-    Part("unit-slow", CI, COMPUTE, "the other unit tests", "{make} unit-slow"),
+    # This builds on all cores what sanitized-cluster would otherwise build on one.
     Part("sanitized-unit", CI, COMPUTE, "selected unit tests under ASan and UBSan",
          "{make} sanitized-unit"),
+    Part("unit-slow", CI, COMPUTE, "the other unit tests", "{make} unit-slow"),
     Part("sanitized-corpus", CI, COMPUTE, "the saved fuzz corpus under ASan and UBSan",
          "{make} sanitized-corpus"),
     Part("sanitized-sim", CI, COMPUTE, "simulator seeds under ASan and UBSan",
