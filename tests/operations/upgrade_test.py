@@ -193,7 +193,8 @@ class UpgradeTest(KillTest):
             self.cluster.end(node, signal.SIGTERM)
             self.cluster.restart(node)
             self.healthy()
-            if node == 1 and binary == self.new and 0 < self.old_level < NEWEST_LEVEL:
+            # Only broker 3 is new now, so the controller is probably an old one.
+            if node == 2 and binary == self.old and 0 < self.old_level < NEWEST_LEVEL:
                 self.level_is(self.old_level, "cannot be upgraded to feature level")
         errors = self.errors()
         expect(not errors, "%d producer errors: %s" % (len(errors),
