@@ -12,17 +12,12 @@ import sys
 import time
 
 from defects import defects_read, locate
-from mutants import copy_tree
+from mutants import build, copy_tree
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(
     os.path.abspath(__file__))))
 COPY = os.path.join(ROOT, "build-mutants", "planted")
 SEED_SECONDS = 120  # of CPU time, so that a busy machine does not hide a detection
-
-
-def build():
-    subprocess.run(["make", "-s", "-C", COPY, "build/sim_main"],
-                   check=True, stdout=subprocess.DEVNULL)
 
 
 def violation(text):
@@ -80,7 +75,9 @@ def defect_try(defect):
     with open(path, "w") as f:
         f.write(planted[1])
     try:
-        build()
+        if errors := build(COPY, "whole"):
+            print(f"cannot plant {name}: it does not compile: {errors[-600:]}", flush=True)
+            return False
         begun = time.monotonic()
         found = hunt(fields["checks"])
         took = time.monotonic() - begun
