@@ -341,9 +341,9 @@ class Monitoring:
             empty = prometheus.empty_panels()
             self.cluster.end(2)
             told = prometheus.watch(25)
-            expect(told == {"FlotillaBrokerDown",
-                            "FlotillaPartitionsUnderReplicated"}, repr(told))
             self.cluster.restart(2)
+            expect(told == {"FlotillaBrokerDown", "FlotillaNotFaultTolerant",
+                            "FlotillaPartitionsUnderReplicated"}, repr(told))
             until(lambda: prometheus.firing() == set(),
                   lambda: "still %r" % prometheus.firing(), 60)
         finally:
