@@ -50,6 +50,7 @@ sim-tier: $(B)/sim_main
 .PHONY: sim-links
 sim-links: $(B)/sim_main
 	@$(B)/sim_main links 711 1 >/dev/null # an isolated leader misses the failover
+	@$(B)/sim_main links 408 1 >/dev/null # an open transaction has lost its records
 	@$(B)/sim_main links $(SEED) $(N)
 # sim-registry: N seeds of the schema registry under faults.
 .PHONY: sim-registry

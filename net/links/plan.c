@@ -179,10 +179,13 @@ enum failback_plan plan_failback(const partition_report *local,
     }
     int64_t fork = source->fork_offset < 0 ? 0 : source->fork_offset;
     /* The local log must have no open transaction: the local coordinator could
-     * still commit a transaction that the source has aborted. */
-    return local->end_offset == fork && local->last_stable_offset == fork
-               ? FAILBACK_IN_PLACE
-               : FAILBACK_REPLACE;
+     * still commit a transaction that the source has aborted. The last stable
+     * offset does not show one whose records were all deleted. If the source
+     * never copied them, no marker would end it in the mirror. */
+    bool is_stable =
+        local->last_stable_offset == fork && local->open_transactions <= 0;
+    return local->end_offset == fork && is_stable ? FAILBACK_IN_PLACE
+                                                  : FAILBACK_REPLACE;
 }
 
 /* Whether the pattern of `a` matches the name of `b`. */

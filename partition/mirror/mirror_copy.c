@@ -212,6 +212,15 @@ static bool replace_control_batch(struct copy_job *job, kafka_offset end)
     return copy_job_fill_to(job, end);
 }
 
+/* Whether a transaction that began before `offset` may be open. The last stable
+ * offset does not show one whose records were all deleted. */
+static bool is_unstable_before(const struct partition *p, kafka_offset offset)
+{
+    kafka_offset open = producers_first_open(p->producers);
+    return partition_last_stable(p).v < offset.v ||
+           (open.v >= 0 && open.v < offset.v);
+}
+
 /* Whether the copy may skip the offsets, if any, that are missing before or
  * inside the next batch. */
 static bool check_gap(struct copy_job *job)
@@ -224,7 +233,7 @@ static bool check_gap(struct copy_job *job)
          h->record_count > h->last_offset_delta)) {
         return true;
     }
-    if (partition_last_stable(p).v < copy->from.v) {
+    if (is_unstable_before(p, copy->from)) {
         /* Fail only once the whole log is committed: an uncommitted marker may
          * still end the transaction. */
         return p->log.high_watermark.v == p->log.end.v &&

@@ -97,6 +97,9 @@ START_TEST(test_failback__is_in_place_only_at_a_stable_fork)
     ck_assert_int_eq(plan_failback(&local, &source), FAILBACK_WAIT);
     source.writable = true;
     ck_assert_int_eq(plan_failback(&local, &source), FAILBACK_IN_PLACE);
+    local.open_transactions = 1; /* whose records were all deleted */
+    ck_assert_int_eq(plan_failback(&local, &source), FAILBACK_REPLACE);
+    local.open_transactions = 0;
     local.last_stable_offset = 19;
     ck_assert_int_eq(plan_failback(&local, &source), FAILBACK_REPLACE);
     source.fork_offset = 19;

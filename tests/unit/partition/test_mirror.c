@@ -346,6 +346,11 @@ START_TEST(test_mirror__stops_at_a_gap_in_any_format)
     ck_assert_int_eq(COPY(.from = {3}, .gaps = COPY_GAPS_STABLE),
                      COPY_GAP_IN_TRANSACTION);
     ck_assert_int_eq(position().end.v, 3);
+    /* The transaction stays open when all of its records are deleted. */
+    ck_assert_int_eq(COPY(.from = {3}, .log_start = {3}), COPY_OK);
+    ADD(.offset = 4, .n = 1);
+    ck_assert_int_eq(COPY(.from = {3}, .gaps = COPY_GAPS_STABLE),
+                     COPY_GAP_IN_TRANSACTION);
 }
 END_TEST
 
