@@ -6,7 +6,9 @@ void keep_waiting(struct linked *w, uint64_t since_ns, const char *what)
 {
     uint64_t waited = sim_now_ns(w->sim) - since_ns;
     EXPECT(w, waited < PATIENCE_NS, "timed out waiting for %s", what);
+    w->faults_paused = waited > PATIENCE_NS / 2;
     sim_run_for(w->sim, 20 * SIM_MS + waited / 8);
+    w->faults_paused = false;
 }
 
 static bool may_retry(const struct site *s, int16_t error)

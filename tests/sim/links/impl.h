@@ -109,6 +109,7 @@ struct linked {
     struct region *primary, *standby;
     bool separated; /* no traffic passes between the regions */
     uint64_t fault_gap_ms;
+    bool faults_paused; /* in the second half of a wait */
     int round;
     char link[24];
     /* The offset at which each mirror left its source in the last promotion or

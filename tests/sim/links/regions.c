@@ -230,7 +230,7 @@ static void next_fault(void *arg)
     struct linked *w = arg;
     struct region *r = &w->regions[prng_below(w->rng, 2)];
     struct site *s = &r->sites[prng_below(w->rng, REGION_BROKERS)];
-    if (s->ready) {
+    if (s->ready && !w->faults_paused) {
         w->tallies[TALLY_FAULTS]++;
         strike(w, s);
     }
