@@ -254,19 +254,21 @@ def test_replacing_a_broker_and_restoring_take_no_longer_with_more_history(build
         MinIO(port + 20) as store,
         small_cluster(build, port, store, tmp_path, upload_last_object) as (cluster, writer),
     ):
-        medians = []
-        for records in RECORDS // 10, RECORDS:
-            grow_history(cluster, writer, records)
-            snapshots = tmp_path / f"snapshots-{records}"
-            cluster.call(f"backup create {snapshots} --tier")
-            restored = [round(restore(build, port + 40, store, snapshots), 2) for _ in range(3)]
-            replaced = [round(replace_disk(cluster, node), 2) for node in cluster.ports]
-            mib = records * RECORD_BYTES // MIB
-            print(f"\n{mib} MiB of history: replaced in {replaced} s, restored in {restored} s")
-            medians.append([statistics.median(replaced), statistics.median(restored)])
+        small, large = HISTORY_MIB // 10, HISTORY_MIB
+        replaced, restored = {}, {small: [], large: []}
+        for mib in small, large:
+            grow_history(cluster, writer, mib * MIB // RECORD_BYTES)
+            cluster.call(f"backup create {tmp_path}/snapshots-{mib} --tier")
+            replaced[mib] = [round(replace_disk(cluster, node), 2) for node in cluster.ports]
+        # In turns, because the speed of the disk changes after it has taken gigabytes.
+        for mib in [small, large] * 3:
+            seconds = restore(build, port + 40, store, tmp_path / f"snapshots-{mib}")
+            restored[mib].append(round(seconds, 2))
+        print(f"\nSeconds by MiB of history: replaced in {replaced}, restored in {restored}")
         # Every disk has been replaced, so the list of objects has survived only in transfers.
         assert max(read_back(cluster, writer.acknowledged)) == writer.sent
-        assert all(large <= 1.5 * small for small, large in zip(*medians, strict=True))
+        for times in replaced, restored:
+            assert statistics.median(times[large]) <= 1.5 * statistics.median(times[small])
 
 
 @contextlib.contextmanager
