@@ -19,7 +19,7 @@
 #define LOG_OFFSETS 4096
 #define GROUP "readers"
 #define WRITERS 3 /* the first is idempotent, the others transactional */
-/* The time limit for any step of the scenario, even during faults. */
+/* The time limit for any step of the scenario. */
 #define PATIENCE_NS (600 * SIM_S)
 
 /* ---- the model ----------------------------------------------------------- */
