@@ -204,7 +204,8 @@ START_TEST(test_protobuf__accepts_what_confluent_accepts)
     ck_assert_int_gt(post("b", TEXT("{'schemaType':'PROTOBUF','schema':'%.*s'}",
                                     REGISTRY_STR(descriptor))),
                      0);
-    ck_assert_ptr_null(strstr(version_of("b", 1)->schema->text.p, "import"));
+    struct wire_str stored = version_of("b", 1)->schema->text;
+    ck_assert_ptr_null(strstr(TEXT("%.*s", REGISTRY_STR(stored)), "import"));
     configure("a", "{'normalize':true}");
     EXPECT(post("a", proto(TEXT("%s message More {}", lax_protobuf[_i]))),
            version_of("b", 1)->id + 1);
@@ -258,7 +259,8 @@ START_TEST(test_import__stores_an_unparsable_schema_only_by_force)
     EXPECT(submit(write), REGISTRY_INVALID_SCHEMA);
     write.force = true;
     EXPECT(submit(write), REGISTRY_OK);
-    ck_assert_str_eq(version_of("a", 1)->schema->text.p, "edition = \"2023\";");
+    struct wire_str stored = version_of("a", 1)->schema->text;
+    ck_assert(wire_str_is(stored, "edition = \"2023\";"));
     EXPECT(post("b", "{'id':7,'schema':'{'}"), -42205);
 }
 END_TEST
