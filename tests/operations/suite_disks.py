@@ -66,7 +66,7 @@ class Disks:
     def write(self):
         text = b"".join(b"%d\n" % (self.lines + i) for i in range(1000))
         run(["kcat", "-P", "-b", self.cluster.bootstrap, "-t", TOPIC, "-X", "acks=all",
-             "-X", "enable.idempotence=true"], stdin=text)
+             "-X", "enable.idempotence=true", "-X", "sticky.partitioning.linger.ms=0"], stdin=text)
         self.lines += 1000
 
     def told(self, node):
@@ -128,6 +128,8 @@ class Disks:
         expect(not any(row["cordoned"] for row in rows), rows)
 
     def lose(self):
+        # A clean stop flushes the WAL. A replica that is only in the WAL would be recreated.
+        self.restart(1)
         disk2 = self.dirs(1)[1]
         os.rename(disk2, disk2 + ".away")
         until(lambda: self.told(1)[disk2][0] is not None, lambda: self.told(1))

@@ -317,6 +317,30 @@ START_TEST(test_data_dirs__a_disk_that_fails_costs_its_replicas)
 }
 END_TEST
 
+START_TEST(test_data_dirs__unflushed_replicas_are_recreated_from_the_wal)
+{
+    more = "settle.interval.ms=600000\n";
+    begin(2);
+    for (int i = 0; i < BROKERS; i++) {
+        stop_at_once(i, SIM_DROP_ALL);
+    }
+    sim_disk_break(units[0].node, true);
+    for (int i = 0; i < BROKERS; i++) {
+        start(i);
+    }
+    ck_assert(sim_run_while_not(sim, all_have_all, NULL, 60 * SIM_S));
+    ck_assert_int_eq(n_open(0), PARTITIONS);
+    /* Nothing is lost when the disk is back. */
+    stop_at_once(0, SIM_KILL);
+    sim_disk_break(units[0].node, false);
+    start(0);
+    produce_all();
+    n_records = 2;
+    ck_assert(sim_run_while_not(sim, all_have_all, NULL, 60 * SIM_S));
+    sim_free(sim);
+}
+END_TEST
+
 static void call_remove_replicas(struct env *env, void *arg)
 {
     (void)arg;
@@ -1255,6 +1279,8 @@ int main(void)
     tcase_add_test(c, test_data_dirs__a_stale_copy_does_not_count);
     tcase_add_test(c, test_data_dirs__what_is_mostly_offline_has_no_leader);
     tcase_add_test(c, test_data_dirs__an_offline_follower_names_the_leader);
+    tcase_add_test(
+        c, test_data_dirs__unflushed_replicas_are_recreated_from_the_wal);
     tcase_add_test(c, test_data_dirs__the_first_is_another_one);
     tcase_add_test(c, test_data_dirs__lost_replicas_are_made_anew);
     tcase_add_test(c, test_data_dirs__an_empty_one_is_taken_out);
