@@ -16,6 +16,7 @@ import shutil
 import signal
 import subprocess
 import sys
+import tempfile
 import threading
 import time
 
@@ -157,8 +158,11 @@ class Run:
         self.nosync = os.path.join(build, "jepsen-nosync.so")
         out = os.path.abspath(o.out) if o.out else \
             os.path.join(build, "jepsen-runs")
-        self.dir = os.path.join(out, "%s-seed-%d-%d" % (
-            time.strftime("%Y%m%d-%H%M%S", time.gmtime()), o.seed, os.getpid()))
+        # Runs can start in the same second, and each is process 1 of its namespace.
+        started = time.strftime("%Y%m%d-%H%M%S", time.gmtime())
+        os.makedirs(out, exist_ok=True)
+        self.dir = tempfile.mkdtemp(prefix=f"{started}-seed-{o.seed}-", dir=out)
+        os.chmod(self.dir, 0o755)  # a user or a CI job reads what root has written
         self.parts = os.path.join(self.dir, "parts")
         os.makedirs(self.parts)
         self.rng = random.Random(o.seed)
