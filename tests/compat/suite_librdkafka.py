@@ -82,7 +82,7 @@ class Librdkafka:
         self.kept = Kept("librdkafka", "librdkafka-" + protocol,
                          *(["librdkafka-chaos"] if chaos else []))
         self.env = {}  # more for the runner
-        self.late = []  # lines of the plan to be run once more
+        self.late = []  # lines of the plan to be run once more, each with its cases
         self.outputs = tempfile.mkdtemp(prefix="flotilla-librdkafka-")
 
     def all(self):
@@ -185,10 +185,12 @@ class Librdkafka:
             list(pool.map(self.run_line, sorted(
                 plan, key=lambda p: -p.seconds)))
         late, self.late = self.late, []
-        for p in sorted(late, key=lambda p: (p.number, p.only or "")):
-            self.run_line(p, True)
+        for p, cases in sorted(late, key=lambda one: (one[0].number, one[0].only or "")):
+            self.run_line(p, cases)
 
-    def run_line(self, p, second=False):
+    def run_line(self, p, second=()):
+        """In a second run, only the cases in `second` count. The others may be
+        disturbed by the topics of their first run."""
         if not self.wanted(p):
             for t in self.cases(p):
                 self.report.outcome(self.suite, self.kept, p.case(t), "skip",
@@ -246,11 +248,11 @@ class Librdkafka:
         for case, outcome, text in late:
             self.report.second_try(self.suite, case, text)
         if late:
-            self.late.append(p)
-            return
-        for case, outcome, text in results:
-            self.report.outcome(self.suite, self.kept, case, outcome, text,
-                                took)
+            self.late.append((p, [case for case, _, _ in late]))
+        for result in results:
+            counts = result[0] in second if second else result not in late
+            if counts:
+                self.report.outcome(self.suite, self.kept, *result, took)
 
     def result(self, p, test, states, out, note):
         """(outcome, text) of a test."""

@@ -226,7 +226,7 @@ class LibrdkafkaSecure(Librdkafka):
             }
         return settings
 
-    def run_line(self, p, second=False):
+    def run_line(self, p, second=()):
         """One at a time: ACLs of one test would count for another."""
         self.bootstrap = self.brokers.servers("SASL_SSL" if p.how == "OIDC" else p.how)
         self.conf = os.path.join(self.outputs, p.how + ".conf")
