@@ -127,9 +127,11 @@ void shard_leader_of(const struct broker_shard *s,
                      const struct image_topic *topic, int32_t partition,
                      node_id *leader, int32_t *epoch);
 /* True if the partition has no leader because a broker has just failed or the
- * leader is changing, and enough replicas are reachable to elect another. */
+ * leader is changing, and enough replicas are reachable to elect another. That
+ * lasts LIMIT_FAILOVER_MS at most, plus `longer_ms`. */
 bool shard_expects_leader(const struct broker_shard *s,
-                          const struct image_topic *topic, int32_t partition);
+                          const struct image_topic *topic, int32_t partition,
+                          uint64_t longer_ms);
 
 /* Carries work to another shard and back. `start` runs on `to`, at once when
  * it is the home shard; when the work is done it calls shard_task_end, and

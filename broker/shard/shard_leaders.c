@@ -142,13 +142,15 @@ void shard_leader_of(const struct broker_shard *s,
 }
 
 bool shard_expects_leader(const struct broker_shard *s,
-                          const struct image_topic *topic, int32_t partition)
+                          const struct image_topic *topic, int32_t partition,
+                          uint64_t longer_ms)
 {
     struct partition_id id = {.topic = topic->id, .partition = partition};
     const struct shard_leader *known = shard_leader_find(s, &id);
     uint64_t now_ms = env_now_ms(s->env);
-    bool affected = known != NULL && now_ms < known->expected_until_ms;
-    if (!affected && now_ms >= s->failover.until_ms) {
+    bool affected =
+        known != NULL && now_ms < known->expected_until_ms + longer_ms;
+    if (!affected && now_ms >= s->failover.until_ms + longer_ms) {
         return false;
     }
     const struct image_partition *recorded = &topic->partitions[partition];

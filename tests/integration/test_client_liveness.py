@@ -72,6 +72,8 @@ def running(cluster: Members, folder: Path) -> Iterator[Pipelines]:
     pipelines = Pipelines(cluster)
     with contextlib.ExitStack() as stack:
         stack.callback(pipelines.consumer.close)
+        # A failure's traceback keeps the producer, which would create its topic in later tests.
+        stack.callback(pipelines.producer.close)
         stack.callback(pipelines.producer.purge)
         for name in NAMES:
             arguments = [cluster.bootstrap, name, name, "in", name, "none"]

@@ -1,9 +1,39 @@
-"""What clients see while leadership moves between healthy brokers."""
+"""What clients see while leadership moves between brokers."""
 
+import contextlib
 from concurrent.futures import ThreadPoolExecutor
 
+import messages
 import pytest
 from confluent_kafka.admin import AdminClient
+from harness import comes_to
+
+
+def test_librdkafka_is_told_a_coordinator_within_its_three_attempts(start_cluster):
+    """After a third error, send_offsets_to_transaction would block without a time limit."""
+    cluster = start_cluster(3, "offsets.topic.num.partitions=1")
+    schemas = messages.load()
+
+    def connect(node):
+        connection = messages.Connection("127.0.0.1", cluster.ports[node], schemas)
+        software = {"client_software_name": "librdkafka", "client_software_version": "2.16.0"}
+        connection.ask("api_versions", 3, software)
+        return contextlib.closing(connection)
+
+    def coordinator(connection):
+        return connection.ask("find_coordinator", 2, {"key": "workers"})["node_id"]
+
+    with connect(1) as connection:
+        comes_to(lambda: coordinator(connection), lambda node: node > 0)
+        cluster.healthy()
+        first = coordinator(connection)
+    with connect(first % 3 + 1) as connection, ThreadPoolExecutor() as pool:
+        killed = pool.submit(cluster.end, first)
+        errors = 0
+        while (node := coordinator(connection)) in (first, -1):
+            errors += node == -1
+            assert errors < 3
+        killed.result()
 
 
 @pytest.mark.slow

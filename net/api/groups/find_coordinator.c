@@ -3,6 +3,7 @@
  * first need. Kafka's share state coordinators do not exist here. */
 #include <stdio.h>
 
+#include "base/assert.h"
 #include "broker/peers/peer_status.h"
 #include "metadata/controller/dedicated_controllers.h"
 #include "net/api/api.h"
@@ -11,6 +12,9 @@
 #include "schema/find_coordinator.h"
 
 #define CREATE_WAIT_MS 5000
+/* Three such waits cover an election that takes as long as Kafka's failover. */
+#define ELECTION_WAIT_MS 3000
+#define ELECTION_POLL_MS 5
 #define KEY_GROUP 0
 #define KEY_TRANSACTION 1
 
@@ -20,6 +24,7 @@ struct find_call {
     struct api_metadata_step step;
     struct metadata_new_topic topic;
     bool created;
+    uint64_t election_deadline_ms;
     struct find_coordinator_response out;
     struct api_walk walk;
 };
@@ -93,12 +98,34 @@ static void find_one(struct request *rq, int8_t type, struct wire_str key,
     out->port = address.port;
 }
 
+/* librdkafka asks three times within a second. If it gets no coordinator,
+ * send_offsets_to_transaction blocks until one of its connections changes.
+ * Kafka names the old coordinator until it names the next one. */
+static bool waits_for_election(const struct find_call *call,
+                               struct wire_str key)
+{
+    const struct request *rq = call->rq;
+    const struct image_topic *topic = access_offsets_topic(rq);
+    if (!rq->client->librdkafka || call->in.key_type != KEY_GROUP ||
+        topic == NULL || api_redirects(rq) ||
+        env_now_ms(rq->shard->env) >= call->election_deadline_ms) {
+        return false;
+    }
+    int32_t partition =
+        coordinator_partition_of(api_text(key), topic->n_partitions);
+    return shard_expects_leader(rq->shard, topic, partition,
+                                2 * (uint64_t)ELECTION_WAIT_MS);
+}
+
 static int find_next(struct api_walk *walk)
 {
     struct find_call *call = walk->rq->handler_data;
     int i = call->out.n_coordinators;
     if (i >= call->in.n_coordinator_keys) {
         return 0;
+    }
+    if (waits_for_election(call, call->in.coordinator_keys[i])) {
+        return api_walk_pause(walk, ELECTION_POLL_MS);
     }
     find_one(walk->rq, call->in.key_type, call->in.coordinator_keys[i],
              &call->out.coordinators[i]);
@@ -109,30 +136,34 @@ static int find_next(struct api_walk *walk)
 static void respond(struct api_walk *walk)
 {
     struct find_call *call = walk->rq->handler_data;
-    request_respond(walk->rq, &find_coordinator_response_message, &call->out);
+    struct find_coordinator_response *out = &call->out;
+    if (walk->rq->api_version < 4) {
+        ASSERT(out->n_coordinators == 1);
+        out->error_code = out->coordinators[0].error_code;
+        out->error_message = out->coordinators[0].error_message;
+        out->node_id = out->coordinators[0].node_id;
+        out->host = out->coordinators[0].host;
+        out->port = out->coordinators[0].port;
+        out->n_coordinators = 0;
+    }
+    request_respond(walk->rq, &find_coordinator_response_message, out);
 }
 
 static void answer(struct find_call *call)
 {
     struct request *rq = call->rq;
-    const struct find_coordinator_request *in = &call->in;
+    struct find_coordinator_request *in = &call->in;
     struct find_coordinator_response *out = &call->out;
-    find_coordinator_response_init(out);
-    if (rq->api_version >= 4) {
-        out->coordinators = api_alloc(rq, (size_t)in->n_coordinator_keys,
-                                      sizeof *out->coordinators);
-        out->n_coordinators = 0;
-        api_walk_begin(&call->walk, rq, find_next, respond);
-        return;
+    if (rq->api_version < 4) {
+        in->coordinator_keys = &in->key;
+        in->n_coordinator_keys = 1;
     }
-    struct find_coordinator_response_coordinator one = {0};
-    find_one(rq, in->key_type, in->key, &one);
-    out->error_code = one.error_code;
-    out->error_message = one.error_message;
-    out->node_id = one.node_id;
-    out->host = one.host;
-    out->port = one.port;
-    request_respond(rq, &find_coordinator_response_message, out);
+    find_coordinator_response_init(out);
+    out->coordinators = api_alloc(rq, (size_t)in->n_coordinator_keys,
+                                  sizeof *out->coordinators);
+    out->n_coordinators = 0;
+    call->election_deadline_ms = env_now_ms(rq->shard->env) + ELECTION_WAIT_MS;
+    api_walk_begin(&call->walk, rq, find_next, respond);
 }
 
 static void create_back(struct api_metadata_step *step)

@@ -267,7 +267,7 @@ static bool find_topic(struct topics_call *call)
 static bool waits_for_election(struct topics_call *call, int32_t partition)
 {
     const struct broker_shard *s = call->rq->shard;
-    if (!shard_expects_leader(s, call->topic, partition)) {
+    if (!shard_expects_leader(s, call->topic, partition, 0)) {
         return false;
     }
     if (call->election_deadline_ms == 0) {
