@@ -118,7 +118,7 @@ void fault_tolerance_add_partition(struct fault_tolerance *t, const char *topic,
                                    bool internal, int32_t partition,
                                    const struct partition_facts *p)
 {
-    node_id working[GROUP_REPLICAS_MAX];
+    node_id working[GROUP_REPLICAS_MAX] = {0};
     int n = 0;
     ASSERT(p->n_replicas <= GROUP_REPLICAS_MAX);
     for (int i = 0; i < p->n_replicas; i++) {
