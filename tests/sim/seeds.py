@@ -10,6 +10,7 @@ or one of NAMES."""
 import concurrent.futures
 import os
 import re
+import signal
 import subprocess
 import sys
 import threading
@@ -116,12 +117,12 @@ class Runs:
         self.seeds = self.violations = 0
 
     def once(self, seed):
-        try:
-            run = subprocess.run([self.program, str(seed)] + self.form,
-                                 text=True, capture_output=True,
-                                 errors="replace", timeout=SEED_SECONDS)
-        except subprocess.TimeoutExpired:
-            return None, f"no end after {SEED_SECONDS} s"
+        # The limit is on CPU time, because seeds run at a low priority beside other tests.
+        limited = ["prlimit", f"--cpu={SEED_SECONDS}:", self.program]
+        run = subprocess.run([*limited, str(seed), *self.form], text=True,
+                             capture_output=True, errors="replace")
+        if run.returncode == -signal.SIGXCPU:
+            return None, f"no end after {SEED_SECONDS} s of CPU time"
         if run.returncode != 0:
             return None, complaint(run.stderr)
         # the first line is the plan
