@@ -213,6 +213,8 @@ def contents(system: System, binary: str, time: int) -> Tree:
 
 def configuration(layer: bytes, machine: str, version: str, time: int) -> dict[str, Any]:
     created = datetime.fromtimestamp(time, UTC).isoformat().replace("+00:00", "Z")
+    # Upgrades depend on this: see root/etc/kafka/docker/data-directory.
+    volumes: dict[str, Any] = {"/var/lib/kafka/data": {}}
     return {
         "architecture": ARCHITECTURES.get(machine, "unknown"),
         "os": "linux",
@@ -222,8 +224,7 @@ def configuration(layer: bytes, machine: str, version: str, time: int) -> dict[s
             "Env": ["PATH=/usr/bin:/usr/sbin:/opt/kafka/bin", "LANG=C.UTF-8"],
             "Cmd": ["/etc/kafka/docker/run"],
             "ExposedPorts": {"9092/tcp": {}, "9093/tcp": {}, "9644/tcp": {}},
-            # Upgrades depend on this: see root/etc/kafka/docker/data-directory.
-            "Volumes": {"/var/lib/kafka/data": {}},
+            "Volumes": volumes,
             "StopSignal": "SIGTERM",
             "Healthcheck": {
                 "Test": ["CMD", "/usr/lib/flotilla/health"],
@@ -239,6 +240,8 @@ def configuration(layer: bytes, machine: str, version: str, time: int) -> dict[s
                 "org.opencontainers.image.licenses": "Apache-2.0",
             },
         },
+        # Compose 1 passes only these volumes on to a new container.
+        "container_config": {"Volumes": volumes},
         "rootfs": {"type": "layers", "diff_ids": ["sha256:" + hashlib.sha256(layer).hexdigest()]},
         "history": [{"created": created, "created_by": "deploy/image/build.py"}],
     }
