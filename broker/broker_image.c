@@ -6,6 +6,7 @@
 #include "base/codec/fields.h"
 #include "base/mem.h"
 #include "broker/broker_impl.h"
+#include "broker/peers/peer_status.h"
 #include "broker/tier/store_monitor.h"
 #include "metadata/placement/drain.h"
 
@@ -67,6 +68,9 @@ static void image_changed(void *arg, const struct image_change *change)
             break;
         case IMAGE_BROKER:
             meet_broker(s, change);
+            if (s->index == 0) {
+                peer_status_brokers_changed(b);
+            }
             tell_groups(s);
             break;
         case IMAGE_TOPIC_CREATED:

@@ -54,6 +54,7 @@ struct peer_status_exchange {
     int n_seats; /* the members of the metadata group */
     struct group_seat seats[GROUP_MEMBERS_MAX];
     log_index seats_index;
+    struct env_deferred meet; /* after a change of the registered brokers */
 };
 
 struct peer_status_source {
@@ -460,6 +461,21 @@ void peer_status_meet(struct broker *b)
     }
 }
 
+static void meet_deferred(struct env_deferred *deferred)
+{
+    peer_status_meet(deferred->arg);
+}
+
+void peer_status_brokers_changed(struct broker *b)
+{
+    ASSERT(env_is_current(b->env));
+    /* Deferred, because a new view acts on the Raft groups, and the metadata
+     * group is still applying the record. */
+    if (b->peer_status != NULL && !b->stopping) {
+        env_defer(b->env, &b->peer_status->meet);
+    }
+}
+
 void peer_status_peer_changed(struct broker *b, node_id node, bool up)
 {
     struct neighbour *other =
@@ -549,6 +565,7 @@ static struct peer_status_exchange *exchange_new(struct broker *b)
     /* The version is random, so that it differs from that of an earlier run. */
     desk->own.version = env_random(b->env) | 1;
     desk->own_changed = true;
+    desk->meet = (struct env_deferred){.cb = meet_deferred, .arg = b};
     return desk;
 }
 

@@ -164,6 +164,8 @@ void peer_status_free(struct broker_shard *s);
 /* On shard 0: picks up new brokers from the metadata now, not at the next
  * tick. */
 void peer_status_meet(struct broker *b);
+/* Call on shard 0 when a metadata record adds, changes or removes a broker. */
+void peer_status_brokers_changed(struct broker *b);
 /* Call on shard 0 when a peer comes up or goes down. */
 void peer_status_peer_changed(struct broker *b, node_id node, bool up);
 

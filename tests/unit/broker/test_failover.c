@@ -3,6 +3,8 @@
 #include <check.h>
 #include <stdio.h>
 
+#include "broker/peers/peer_status.h"
+#include "broker/shard/shard.h"
 #include "schema/api_versions.h"
 #include "schema/apis.h"
 #include "schema/metadata.h"
@@ -22,7 +24,7 @@ static char properties[BROKERS][256];
 static struct unit_client clients[SHARDS]; /* connected to broker 1 */
 static struct arena arena;
 
-static void begin(uint64_t seed)
+static void start_brokers(uint64_t seed)
 {
     sim = sim_new(seed);
     arena_init(&arena, 0);
@@ -38,6 +40,11 @@ static void begin(uint64_t seed)
                                         .n_shards = SHARDS};
         unit_broker_start(sim, name, &units[i]);
     }
+}
+
+static void begin(uint64_t seed)
+{
+    start_brokers(seed);
     for (int i = 0; i < BROKERS; i++) {
         ck_assert(sim_run_while_not(sim, unit_broker_is_ready, &units[i],
                                     60 * SIM_S));
@@ -191,6 +198,33 @@ START_TEST(test_failover__a_lost_majority_is_shown_at_once)
 }
 END_TEST
 
+static bool lists_all_brokers(void *arg)
+{
+    const struct unit_broker *unit = arg;
+    const struct image_broker *const *brokers = NULL;
+    return unit->ready && image_brokers(broker_shard(unit->broker, 0)->image,
+                                        &brokers) == BROKERS;
+}
+
+/* Otherwise, a failover right after a registration would look like a lost
+ * majority, and responses would not wait for the election. */
+START_TEST(test_failover__a_new_broker_counts_as_reached_at_once)
+{
+    struct unit_broker *unit = &units[_i % BROKERS];
+    start_brokers((uint64_t)_i);
+    ck_assert(sim_run_while_not(sim, lists_all_brokers, unit, 60 * SIM_S));
+    sim_run_for(sim, SIM_MS);
+    for (unsigned i = 0; i < SHARDS; i++) {
+        const struct broker_shard *s = broker_shard(unit->broker, i);
+        for (node_id node = 1; node <= BROKERS; node++) {
+            ck_assert(peer_status_is_reached(s->peer_status, node));
+        }
+    }
+    sim_free(sim);
+    arena_free(&arena);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("failover");
@@ -200,6 +234,8 @@ int main(void)
     tcase_add_loop_test(c, test_failover__a_short_election_is_never_shown, 1,
                         5);
     tcase_add_test(c, test_failover__a_lost_majority_is_shown_at_once);
+    tcase_add_loop_test(
+        c, test_failover__a_new_broker_counts_as_reached_at_once, 1, 13);
     tcase_add_loop_test(
         c, test_failover__librdkafka_keeps_a_broker_that_may_restart, 0, 2);
     suite_add_tcase(suite, c);
