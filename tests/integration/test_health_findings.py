@@ -3,11 +3,15 @@
 import glob
 import json
 import signal
+import threading
 
 import pytest
 from command_line import tool
 from containers import INTERNAL, PEER
+from frame_relay import FrameRelay
 from harness import comes_to
+
+DESCRIBE_CLUSTER = 60
 
 
 def health(cluster, *nodes):
@@ -30,6 +34,26 @@ def test_a_broker_that_advertises_another_brokers_address_is_unhealthy(start_clu
     cluster.call("topic create orders -p 3 -r 1")
     done = tool(cluster, "topic trim orders --before end --yes --wait 1")
     assert "Broker 3 advertises 127.0.0.1:%d, but broker 1" % cluster.ports[1] in done.stderr
+
+
+def test_a_broker_that_starts_during_the_check_is_not_left_out(start_cluster, port):
+    """It has no replicas, is down in Metadata, and is up in the DescribeCluster that follows."""
+    cluster = start_cluster(3)
+    cluster.end(3, signal.SIGTERM)
+    comes_to(lambda: health(cluster, 1)[1]["reasons"], lambda found: found == ["broker 3 is down"])
+    started = threading.Lock()
+
+    def start_broker_3(direction, frame):
+        describes = direction == "requests" and int.from_bytes(frame[:2], "big") == DESCRIBE_CLUSTER
+        if describes and started.acquire(blocking=False):
+            cluster.restart(3)
+            comes_to(lambda: health(cluster, 1)[0], lambda status: status == 0)
+        return True
+
+    with FrameRelay(port + 20, cluster.ports[1], start_broker_3):
+        done = tool(cluster, f"cluster health -o json -b 127.0.0.1:{port + 20}")
+    assert started.locked()
+    assert [row["node"] for row in json.loads(done.stdout)["brokers"]] == [1, 2, 3]
 
 
 def test_clock_skew_is_a_warning(start_cluster, monkeypatch):

@@ -119,7 +119,8 @@ static void add_down(const struct rd_kafka_metadata *m, json_t *rows)
     }
 }
 
-/* Others that are down have no replicas: new ones, or drained. */
+/* Registered brokers that Metadata omits, also those without replicas. A broker
+ * that has come up since then counts as down, because nothing checks it. */
 static void add_registered(const struct cli *cli,
                            const struct rd_kafka_metadata *m, json_t *rows)
 {
@@ -129,7 +130,7 @@ static void add_registered(const struct cli *cli,
     }
     for (int i = 0; i < nodes.n; i++) {
         const struct node *n = &nodes.list[i];
-        if (!n->up && !is_listed(m, rows, n->id)) {
+        if (!is_listed(m, rows, n->id)) {
             int leads, replicas;
             count_node(m, n->id, &leads, &replicas);
             json_array_append_new(
