@@ -7,6 +7,9 @@ from launcher import Cluster
 
 # A busy machine must not look like a dead broker. A kill closes connections at once.
 TOLERATE_STALLS = "peer.silence.ms=10000"
+# By default, balancing skips a broker that reports a disk more than 75% full. Brokers that share
+# a test machine's disk can report both sides of that mark.
+TOLERATE_FULL_DISK = "disk.high.percent=100"
 
 
 class Members(Cluster):

@@ -17,7 +17,7 @@ import messages
 import pytest
 from command_line import tool
 from harness import ROOT, comes_to
-from members import TOLERATE_STALLS, Members
+from members import TOLERATE_FULL_DISK, TOLERATE_STALLS, Members
 from release import release
 from wire_client import APIS
 
@@ -95,7 +95,8 @@ class RecordedCluster(Members):
     ports_per_broker = 4  # clients, peers, recorders, HTTP
 
     def __init__(self, build: str, port: int) -> None:
-        super().__init__(build, 4, port, [TOLERATE_STALLS, "shards=1"], dev=False)
+        settings = [TOLERATE_STALLS, TOLERATE_FULL_DISK, "shards=1"]
+        super().__init__(build, 4, port, settings, dev=False)
         self.recorders = {n: Recorder(p + 2 * self.n, p) for n, p in self.ports.items()}
         self.entry = 1  # the broker that commands connect to first
         Path(self.data, "tier").mkdir()

@@ -8,7 +8,7 @@ import subprocess
 import threading
 
 from harness import LEARNT_S, capture, comes_to, die_with_parent, expect, run, until
-from members import TOLERATE_STALLS, Members
+from members import TOLERATE_FULL_DISK, TOLERATE_STALLS, Members
 
 TOPIC = "orders"
 REFUSED, NOT_FOUND, TIMED_OUT = 4, 3, 124
@@ -44,7 +44,7 @@ class Writer:
 class Drain:
     def __init__(self, report, build, port):
         self.report = report
-        self.cluster = Members(build, 5, port, [TOLERATE_STALLS])
+        self.cluster = Members(build, 5, port, [TOLERATE_STALLS, TOLERATE_FULL_DISK])
         self.flotilla, self.refused = self.cluster.binary, self.cluster.refused
         self.nodes, self.replicas = self.cluster.nodes, self.cluster.replicas
 

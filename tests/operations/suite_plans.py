@@ -10,7 +10,7 @@ import time
 
 from harness import LEARNT_S, capture, comes_to, expect, free_ports, run, until
 from launcher import Cluster
-from members import TOLERATE_STALLS
+from members import TOLERATE_FULL_DISK, TOLERATE_STALLS
 
 NOT_FOUND, USAGE, TIMED_OUT = 3, 2, 124
 LINES, WIDTH = 30000, 1000
@@ -20,7 +20,7 @@ class Plans:
     def __init__(self, report, build, port):
         self.report, self.build = report, build
         self.cluster = Cluster(build, 4, port, ["offsets.topic.replication.factor=3",
-                                                TOLERATE_STALLS])
+                                                TOLERATE_STALLS, TOLERATE_FULL_DISK])
 
     def all(self):
         self.report.suite("plans")
