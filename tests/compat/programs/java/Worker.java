@@ -5,6 +5,7 @@ import java.util.Properties;
 import org.apache.kafka.clients.consumer.CommitFailedException;
 import org.apache.kafka.clients.consumer.ConsumerRebalanceListener;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
+import org.apache.kafka.clients.consumer.ConsumerRecords;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.errors.RebalanceInProgressException;
@@ -48,8 +49,25 @@ public class Worker {
         return p;
     }
 
+    /** Handles a race in the KIP-848 consumer, which also occurs with Kafka (docs/compatibility.md). */
+    static ConsumerRecords<String, String> poll(KafkaConsumer<String, String> consumer) {
+        try {
+            return consumer.poll(Duration.ofMillis(300));
+        } catch (IllegalStateException e) {
+            if (!String.valueOf(e.getMessage()).startsWith("Cannot set a new position")) {
+                throw e;
+            }
+            var committed = consumer.committed(consumer.assignment());
+            for (TopicPartition partition : consumer.assignment()) {
+                var offset = committed.get(partition);
+                consumer.seek(partition, offset == null ? 0 : offset.offset());
+            }
+            return ConsumerRecords.empty();
+        }
+    }
+
     static void work(KafkaConsumer<String, String> consumer) {
-        var records = consumer.poll(Duration.ofMillis(300));
+        var records = poll(consumer);
         long now = System.currentTimeMillis();
         for (ConsumerRecord<String, String> r : records) {
             tell("read " + now + " " + r.partition() + " " + r.offset() + " " + r.value());
