@@ -100,6 +100,9 @@ class Member(threading.Thread):
             "bootstrap.servers": bootstrap, "group.id": GROUP,
             "auto.offset.reset": "earliest", "enable.auto.commit": False,
             "on_commit": self.commit_done,
+            # All brokers are killed soon after a restart, when the default
+            # backoff can reach the limit on unread partitions.
+            "reconnect.backoff.max.ms": 1000,
             "error_cb": lambda e: None, "log_level": 0, **CLIENT})
         self.committing = False
         self.reads = []   # (time, partition, offset, value)
