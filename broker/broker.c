@@ -198,10 +198,16 @@ static void credentials_loaded(void *arg)
     listen_when_loaded(&b->loads_timer);
 }
 
+static void metadata_elected(void *arg, node_id controller)
+{
+    struct broker *b = arg;
+    ASSERT(controller >= 0);
+    atomic_store(&b->controller, controller);
+}
+
 static void metadata_ready(void *arg)
 {
     struct broker *b = arg;
-    atomic_store(&b->controller, metadata_leader(b->metadata));
     if (!b->ready && !b->failed && !b->stopping &&
         !env_timer_running(&b->loads_timer) &&
         clock_monitor_await(b, metadata_ready)) {
@@ -241,6 +247,7 @@ static bool metadata_loses_packets(void *arg)
 
 static const struct metadata_ops metadata_callbacks = {
     .applied = broker_image_apply,
+    .elected = metadata_elected,
     .ready = metadata_ready,
     .refused = metadata_refused,
     .config = metadata_config,

@@ -179,8 +179,4 @@ void broker_image_apply(void *arg, log_index index, const uint8_t *record,
     if (!image_is_loading(b->shards[0]->image)) {
         post_batches(b, index);
     }
-    if (b->metadata != NULL) {
-        atomic_store_explicit(&b->controller, metadata_leader(b->metadata),
-                              memory_order_relaxed);
-    }
 }

@@ -320,10 +320,18 @@ static void sm_durable(void *sm, log_index upto)
     (void)upto;
 }
 
+static void set_role(struct metadata *m, const struct group_role *role)
+{
+    m->role = *role;
+    if (role->leader >= 0 && m->ops->elected != NULL) {
+        m->ops->elected(m->arg, role->leader);
+    }
+}
+
 static void sm_role_changed(void *sm, const struct group_role *role)
 {
     struct metadata *m = sm;
-    m->role = *role;
+    set_role(m, role);
     controller_role_changed(m);
     heartbeat_role_changed(m);
     calls_kick(m);
@@ -476,7 +484,7 @@ static void begin_life(struct metadata *m)
         }
     }
     const struct group_role role = group_role(m->group);
-    m->role = role;
+    set_role(m, &role);
     heartbeat_start(m);
     controller_role_changed(m);
     calls_kick(m);

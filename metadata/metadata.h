@@ -58,6 +58,9 @@ struct metadata_ops {
     void (*applied)(void *arg, log_index index, const uint8_t *record,
                     size_t size);
     void (*changed)(void *arg, const struct image_change *change);
+    /* This broker has learned of a controller. A change of controller need not
+     * write a record. May be NULL. */
+    void (*elected)(void *arg, node_id controller);
     /* The cluster formed (or was known) and this broker is registered and has
      * applied its own registration: it may serve. */
     void (*ready)(void *arg);

@@ -3,6 +3,7 @@
 #include <check.h>
 #include <stdio.h>
 
+#include "broker/broker_impl.h"
 #include "broker/peers/peer_status.h"
 #include "broker/shard/shard.h"
 #include "schema/api_versions.h"
@@ -225,6 +226,25 @@ START_TEST(test_failover__a_new_broker_counts_as_reached_at_once)
 }
 END_TEST
 
+/* The return of the preferred controller writes no metadata record. */
+START_TEST(test_failover__brokers_name_the_current_controller)
+{
+    start_brokers((uint64_t)_i);
+    sim_run_for(sim, 10 * SIM_S);
+    sim_node_crash(units[0].node, SIM_KILL);
+    sim_run_for(sim, LISTED_FOR);
+    ck_assert_int_gt(broker_controller(units[1].broker), 1);
+    sim_node_restart(units[0].node);
+    sim_run_for(sim, 30 * SIM_S);
+    for (int i = 0; i < BROKERS; i++) {
+        ck_assert_int_eq(metadata_leader(units[i].broker->metadata), 1);
+        ck_assert_int_eq(broker_controller(units[i].broker), 1);
+    }
+    sim_free(sim);
+    arena_free(&arena);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("failover");
@@ -234,6 +254,8 @@ int main(void)
     tcase_add_loop_test(c, test_failover__a_short_election_is_never_shown, 1,
                         5);
     tcase_add_test(c, test_failover__a_lost_majority_is_shown_at_once);
+    tcase_add_loop_test(c, test_failover__brokers_name_the_current_controller,
+                        1, 9);
     tcase_add_loop_test(
         c, test_failover__a_new_broker_counts_as_reached_at_once, 1, 13);
     tcase_add_loop_test(

@@ -379,6 +379,8 @@ START_TEST(test_start_offsets__are_clamped_and_written_only_after_a_change)
     site_restart(&b);
     several_rounds();
     EVENTUALLY(start_offset(&b) == 2);
+    /* The preferred controller returns, and writes the start offset once. */
+    EVENTUALLY(site_controller(&b) == &b.units[0]);
     several_rounds();
     ck_assert(try_reset(&b, 7));
     EVENTUALLY(site_has_notice(&b, "group:q", "ahead"));
