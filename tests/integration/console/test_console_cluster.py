@@ -52,6 +52,11 @@ def test_life_of_a_topic(console, cluster):
     console.fill({"Type “life” to confirm": "life"})
     console.confirm()
     assert cluster.call("consume life --exit").strip() == b"after the preview"
+    # A trim's event is queued on its broker, and could otherwise follow that of the deletion.
+    comes_to(
+        lambda: [e["action"] for e in cluster.ask("audit") if e["resource"] == "topic:life"],
+        lambda actions: "trim" in actions,
+    )
 
     console.click("Delete topic")
     expect(console.button("Delete topic", console.dialog)).to_be_disabled()
