@@ -54,6 +54,8 @@ enum level {
     /* ACLs can make users and token groups members of roles
      * (metadata/security/roles.h), and forwarded requests carry the groups. */
     LEVEL_ACL_ROLES = LEVEL_TXN_ADDITIONS,
+    /* A change that copies from a link's source names the link. */
+    LEVEL_LINK_COPIES = LEVEL_TXN_ADDITIONS,
     LEVEL_END
 };
 #define LEVEL_OLDEST LEVEL_NONE

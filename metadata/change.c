@@ -7,6 +7,10 @@
 #include "metadata/limits.h"
 #include "metadata/placement/force_recover.h"
 
+/* Flags of a change. Older releases read them as a boolean. */
+#define FLAG_VALIDATE_ONLY 1
+#define FLAG_LINK 2 /* the link's id follows; LEVEL_LINK_COPIES */
+
 /* Flags of a new topic. Older releases read them as a boolean. */
 #define CREATE_INTERNAL 1
 #define CREATE_MIRROR 2
@@ -174,7 +178,12 @@ void change_encode(struct buffer *b, const struct change *c)
     codec_put_u8(b, (uint8_t)c->kind);
     codec_put_uuid(b, &c->request);
     codec_put_u32(b, c->timeout_ms);
-    codec_put_bool(b, c->validate_only);
+    bool has_link = !uuid_is_zero(&c->by.link);
+    codec_put_u8(b, (c->validate_only ? FLAG_VALIDATE_ONLY : 0) |
+                        (has_link ? FLAG_LINK : 0));
+    if (has_link) {
+        codec_put_uuid(b, &c->by.link);
+    }
     codec_put_u32(b, (uint32_t)c->n);
     put_items(b, c);
     if (c->kind == CHANGE_PRODUCER_IDS) {
@@ -521,7 +530,13 @@ enum err change_decode(const uint8_t *body, size_t size, struct change *out)
     uint8_t kind = codec_get_u8(&r);
     out->request = codec_get_uuid(&r);
     out->timeout_ms = codec_get_u32(&r);
-    out->validate_only = codec_get_bool(&r);
+    uint8_t flags = codec_get_u8(&r);
+    out->validate_only = (flags & FLAG_VALIDATE_ONLY) != 0;
+    if ((flags & FLAG_LINK) != 0) {
+        out->by.link = codec_get_uuid(&r);
+        r.bad = r.bad || uuid_is_zero(&out->by.link);
+    }
+    r.bad = r.bad || flags > (FLAG_VALIDATE_ONLY | FLAG_LINK);
     if (!codec_ok(&r) || format != CHANGE_FORMAT ||
         kind < CHANGE_CREATE_TOPICS || kind > CHANGE_REGISTRY) {
         return ERR_INVALID;

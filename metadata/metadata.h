@@ -172,6 +172,9 @@ struct metadata_quorum {
 struct metadata_by {
     const char *user;    /* without "User:"; NULL: nobody, a broker does it */
     const char *address; /* NULL with that */
+    /* Unless zero, the change copies from this link's source, and is rejected
+     * once the link has stopped syncing what it changes. */
+    struct uuid link;
     /* The rest stays on this broker, and is NULL without a client. Changes with
      * the same `connection` are made in the order of their calls. */
     const void *connection;

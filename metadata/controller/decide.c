@@ -158,6 +158,9 @@ static void make_results(struct decide *d, int n)
 
 void decide_change(struct decide *d, const struct change *change)
 {
+    if (decide_reject_late_copy(d, change)) {
+        return;
+    }
     make_results(d, change->n);
     switch (change->kind) {
         case CHANGE_CREATE_TOPICS:

@@ -172,6 +172,9 @@ void decide_tokens(struct decide *d, const struct change *change);
 void decide_old_tokens(struct decide *d);
 /* link_decide.c */
 void decide_link(struct decide *d, const struct change *change);
+/* Rejects a whole change, and returns true, if it copies from a link that has
+ * stopped, or into a topic that is no longer its mirror. */
+bool decide_reject_late_copy(struct decide *d, const struct change *change);
 /* Whether a topic may be created in this state. ERR_INVALID: see `result`. */
 MUST_USE enum err decide_check_new_mirror(const struct decide *d,
                                           const struct image_mirror *mirror,

@@ -13,6 +13,7 @@
 #define NOT_FINALIZED                                                         \
     "Cluster links and restores are not available until the cluster upgrade " \
     "is finalized (flotilla cluster finalize)."
+#define NOT_SYNCING "The link was paused, stopped or deleted."
 
 __attribute__((format(printf, 3, 4))) static void reject(struct decide *d,
                                                          enum kafka_error error,
@@ -29,6 +30,41 @@ __attribute__((format(printf, 3, 4))) static void reject(struct decide *d,
 static bool takes_topics(const struct image_link *link)
 {
     return link != NULL && link->phase != LINK_PHASE_CLOSED && !link->paused;
+}
+
+/* The existing topic that an item of the change alters, or NULL. */
+static const char *altered_topic(const struct change *change, int item)
+{
+    return change->kind == CHANGE_ALTER_CONFIGS ? change->u.configs[item].topic
+           : change->kind == CHANGE_CREATE_PARTITIONS
+               ? change->u.more[item].name
+               : NULL;
+}
+
+/* The broker that syncs a link can be paused for any time between reading the
+ * source and writing, so only the controller knows whether a copy is late. */
+bool decide_reject_late_copy(struct decide *d, const struct change *change)
+{
+    const struct uuid *link = &change->by.link;
+    if (uuid_is_zero(link)) {
+        return false;
+    }
+    if (!takes_topics(image_link_by_id(d->image, link))) {
+        reject(d, KAFKA_INVALID_REQUEST, NOT_SYNCING);
+        return true;
+    }
+    for (int i = 0; i < change->n; i++) {
+        const char *name = altered_topic(change, i);
+        const struct image_topic *topic =
+            name != NULL ? image_topic(d->image, name, strlen(name)) : NULL;
+        if (topic != NULL && (!mirror_follows_link(topic->mirror.state) ||
+                              !uuid_equal(&topic->mirror.link, link))) {
+            reject(d, KAFKA_INVALID_REQUEST,
+                   "The link no longer mirrors the topic %s.", name);
+            return true;
+        }
+    }
+    return false;
 }
 
 enum err decide_check_new_mirror(const struct decide *d,
@@ -50,8 +86,7 @@ enum err decide_check_new_mirror(const struct decide *d,
     }
     if (mirror->state != MIRROR_RESTORING &&
         !takes_topics(image_link_by_id(d->image, &mirror->link))) {
-        decide_refuse(result, KAFKA_INVALID_REQUEST,
-                      "The link was paused, stopped or deleted.");
+        decide_refuse(result, KAFKA_INVALID_REQUEST, NOT_SYNCING);
         return ERR_INVALID;
     }
     return ERR_OK;

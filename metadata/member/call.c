@@ -559,6 +559,9 @@ void call_whole(struct metadata *m, struct change *change, uint32_t timeout_ms,
     if (image_level(m->image) >= LEVEL_AUDIT) {
         change->by = user->by;
     }
+    if (image_level(m->image) < LEVEL_LINK_COPIES) {
+        change->by.link = (struct uuid){0};
+    }
     enum kafka_error refused = KAFKA_NONE;
     if (!change_fits(change)) {
         refused = KAFKA_INVALID_REQUEST;

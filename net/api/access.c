@@ -144,6 +144,14 @@ enum kafka_error access_partition(const struct request *rq, enum access op,
     return beyond ? KAFKA_UNKNOWN_TOPIC_OR_PARTITION : e;
 }
 
+enum kafka_error access_write_offsets(const struct request *rq,
+                                      const struct image_topic *topic)
+{
+    return rq->client->internal && !mirror_follows_link(topic->mirror.state)
+               ? KAFKA_POLICY_VIOLATION
+               : KAFKA_NONE;
+}
+
 /* Tries one name for each pattern, and one that matches only the wildcard. No
  * topic has a '*' in its name, so PREFIX* matches no longer pattern. */
 static bool find_denied(const struct request *rq, enum access op,

@@ -51,6 +51,10 @@ enum kafka_error access_partition(const struct request *rq, enum access op,
                                   struct wire_str name, const struct uuid *id,
                                   int32_t partition,
                                   const struct image_topic **topic);
+/* Whether the client may write a group's offsets of this topic. Brokers do that
+ * only for a link, so they get POLICY_VIOLATION once the mirror has ended. */
+enum kafka_error access_write_offsets(const struct request *rq,
+                                      const struct image_topic *topic);
 /* Checks only the name, for requests in which the controller looks up the
  * topic. Returns NONE or TOPIC_AUTHORIZATION_FAILED. */
 enum kafka_error access_topic_name(const struct request *rq, enum access op,

@@ -342,6 +342,14 @@ static void on_changed(struct round_call *call)
     }
 }
 
+struct metadata_call *survey_copy_change(struct round_call *call)
+{
+    struct metadata_call *change = round_change(call);
+    change->by.link = survey_of(call->round)->task->id;
+    ASSERT(!uuid_is_zero(&change->by.link));
+    return change;
+}
+
 void survey_change_link(struct survey *s, struct link_change change)
 {
     struct round_call *call = round_call_new(&s->round, on_changed, NULL);

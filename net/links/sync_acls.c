@@ -301,7 +301,7 @@ bool stage_change_acls(struct round *round)
     }
     round->work += LIMIT_METADATA_PART;
     metadata_alter_acls(survey_metadata(s), changes, call->n_items,
-                        ROUND_CHANGE_TIMEOUT_MS, round_change(call));
+                        ROUND_CHANGE_TIMEOUT_MS, survey_copy_change(call));
     return true;
 }
 

@@ -372,6 +372,6 @@ bool stage_write_configs(struct round *round)
         items[i].configs = topics[i]->configs;
     }
     metadata_alter_configs(survey_metadata(s), items, call->n_items, false,
-                           ROUND_CHANGE_TIMEOUT_MS, round_change(call));
+                           ROUND_CHANGE_TIMEOUT_MS, survey_copy_change(call));
     return true;
 }

@@ -268,7 +268,7 @@ static void write_changes(const struct comparison *c)
                                                    .configs = &c->changes[i]};
     }
     metadata_alter_configs(survey_metadata(c->s), items, c->n, false,
-                           ROUND_CHANGE_TIMEOUT_MS, round_change(call));
+                           ROUND_CHANGE_TIMEOUT_MS, survey_copy_change(call));
 }
 
 static void sync_group(struct round_call *call, struct configured_group *g)

@@ -256,6 +256,9 @@ uint64_t partition_fingerprint(const struct sync_partition *p);
 /* Sends ApiVersions to the source. */
 void survey_request_features(struct survey *s,
                              void (*done)(struct round_call *call));
+/* Like round_change, for a change that copies from the source. The controller
+ * rejects it if it arrives after a failover or a promotion. */
+struct metadata_call *survey_copy_change(struct round_call *call);
 /* Sends a change to the controller. If the change fails, the round fails. */
 void survey_change_link(struct survey *s, struct link_change change);
 /* stage_catch_up waits for an up-to-date image. stage_record_states stores each

@@ -477,6 +477,7 @@ bool stage_add_partitions(struct round *round)
         items[i].count = topics[i]->n_source;
     }
     metadata_create_partitions(survey_metadata(s), items, call->n_items, false,
-                               ROUND_CHANGE_TIMEOUT_MS, round_change(call));
+                               ROUND_CHANGE_TIMEOUT_MS,
+                               survey_copy_change(call));
     return true;
 }

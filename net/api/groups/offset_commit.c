@@ -98,6 +98,9 @@ static int fill_offsets(struct commit_call *call, struct request *rq)
             o->error =
                 access_partition(rq, ACCESS_READ, ti->name, &ti->topic_id,
                                  pi->partition_index, &topic);
+            if (o->error == KAFKA_NONE) {
+                o->error = access_write_offsets(rq, topic);
+            }
             o->topic = api_text(ti->name);
             o->topic_id = ti->topic_id;
             if (topic != NULL) { /* the image may change meanwhile */

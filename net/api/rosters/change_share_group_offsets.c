@@ -30,6 +30,7 @@ static struct share_group_item topic_item(const struct request *rq,
         .error = access_topic(rq, ACCESS_READ, name, NULL, &topic)};
     if (topic != NULL) {
         item.partition.topic = topic->id;
+        item.error = access_write_offsets(rq, topic);
     }
     return item;
 }

@@ -686,6 +686,52 @@ START_TEST(test_failover__needs_neither_the_source_nor_the_same_controller)
 }
 END_TEST
 
+/* The controller stops at different steps of a round, in each of which it waits
+ * 300 ms for the source. It continues after the failover. */
+START_TEST(test_failover__is_not_overwritten_by_a_paused_controller)
+{
+    bool is_whole_link = _i % 2 == 0;
+    begin_with(AUTHORIZER ";User:ANONYMOUS", AUTHORIZER);
+    link_up(FROM_A "sync.acls=true");
+    EVENTUALLY(site_controller(&b) == &b.units[0]);
+    sim_net_delay(link_sim, a.units[0].node, b.units[0].node, 300 * SIM_MS, 0);
+    site_configure(&a, "t", "retention.ms", "3600000");
+    allow(&a, ACL_TOPIC, "t", "User:app");
+    sim_run_for(link_sim, (uint64_t)(_i / 2) * 250 * SIM_MS);
+    uint64_t continues = sim_now_ns(link_sim) + 10 * SIM_S;
+    sim_node_pause(b.units[0].node, continues);
+    const struct acls *acls = image_acls(site_image(&b));
+    EVENTUALLY(site_controller(&b) != &b.units[0]);
+    EVENTUALLY(setting("retention.ms") != NULL && acls->n == 1);
+
+    site_link(&b, LINK_FAILOVER, is_whole_link ? "" : "t");
+    EVENTUALLY(site_topic(&b, "t")->mirror.state == MIRROR_FAILED_OVER);
+    site_configure(&b, "t", "retention.ms", "-1");
+    revoke_all(&b);
+    ck_assert_uint_lt(sim_now_ns(link_sim), continues);
+    sim_run_for(link_sim, 15 * SIM_S);
+    ck_assert_str_eq(setting("retention.ms"), "-1");
+    ck_assert(acls->n == 0 || !is_whole_link);
+}
+END_TEST
+
+START_TEST(test_failover__rejects_offsets_that_the_link_sent_before_it)
+{
+    begin_queue();
+    EVENTUALLY(offset(&b, "g") == 1);
+    site_link(&b, LINK_FAILOVER, "t");
+    EVENTUALLY(site_mirror_is(&b, "t", "failed-over", ""));
+    b.as_broker = true;
+    ck_assert_int_eq(site_try_commit(&b, "g", "t", 8, -1),
+                     KAFKA_POLICY_VIOLATION);
+    ck_assert(!try_reset(&b, 8));
+    b.as_broker = false;
+    ck_assert_int_eq(offset(&b, "g"), 1);
+    ck_assert_int_eq(start_offset(&b), 4);
+    ck_assert(try_reset(&b, 8));
+}
+END_TEST
+
 static int64_t new_producer_id(void)
 {
     const struct init_producer_id_request q = {.transactional_id =
@@ -907,6 +953,10 @@ int main(void)
         tc, test_promotion_of_a_topic__waits_for_its_consumers_and_the_source);
     tcase_add_test(
         tc, test_failover__needs_neither_the_source_nor_the_same_controller);
+    tcase_add_loop_test(
+        tc, test_failover__is_not_overwritten_by_a_paused_controller, 0, 20);
+    tcase_add_test(tc,
+                   test_failover__rejects_offsets_that_the_link_sent_before_it);
     tcase_add_test(tc,
                    test_cached_producer_ids__are_dropped_with_the_first_link);
     tcase_add_test(tc,

@@ -54,7 +54,9 @@ static enum kafka_error run(struct change change)
 {
     struct buffer bytes = {0};
     struct change back;
-    change.by = (struct metadata_by){.user = "admin", .address = "::1"};
+    if (uuid_is_zero(&change.by.link)) {
+        change.by = (struct metadata_by){.user = "admin", .address = "::1"};
+    }
     change_encode(&bytes, &change);
     ck_assert_int_eq(change_decode(bytes.data, bytes.size - 13, &back),
                      ERR_INVALID);
@@ -257,6 +259,49 @@ START_TEST(test_late_steps_of_the_sync__do_not_undo_a_users_change)
 }
 END_TEST
 
+static enum kafka_error copy_setting(struct uuid link, const char *name)
+{
+    char key[] = "retention.ms", value[] = "1000";
+    const struct image_config config = {key, value};
+    const struct metadata_config_change items[] = {
+        {.topic = "t1", .n_configs = 1, .configs = &config},
+        {.topic = name, .n_configs = 1, .configs = &config}};
+    return run((struct change){.kind = CHANGE_ALTER_CONFIGS,
+                               .by.link = link,
+                               .n = 2,
+                               .u.configs = items});
+}
+
+static enum kafka_error copy_count(struct uuid link, const char *name)
+{
+    const struct metadata_more_partitions item = {
+        .name = name, .count = topic(name)->n_partitions + 1};
+    return run((struct change){.kind = CHANGE_CREATE_PARTITIONS,
+                               .by.link = link,
+                               .n = 1,
+                               .u.more = &item});
+}
+
+START_TEST(test_late_copies__change_only_mirrors_of_a_link_that_syncs)
+{
+    begin_linked(3);
+    const struct uuid link = image_link(image, "dr")->id;
+    ACT(LINK_FAILOVER, "t0");
+    ck_assert_int_eq(copy_setting(link, "t0"), KAFKA_INVALID_REQUEST);
+    ck_assert_uint_eq(d.records.size, 0);
+    ck_assert_int_eq(copy_count(link, "t0"), KAFKA_INVALID_REQUEST);
+    ck_assert_int_eq(copy_setting(link, "t2"), KAFKA_NONE);
+    ck_assert_int_eq(copy_count(link, "t2"), KAFKA_NONE);
+    ACT(LINK_PAUSE, "");
+    ck_assert_int_eq(copy_count(link, "t2"), KAFKA_INVALID_REQUEST);
+    ACT(LINK_RESUME, "");
+    ck_assert_int_eq(copy_count((struct uuid){{1}}, "t2"),
+                     KAFKA_INVALID_REQUEST);
+    ck_assert_int_eq(topic("t0")->n_partitions, 1);
+    ck_assert_int_eq(topic("t2")->n_partitions, 2);
+}
+END_TEST
+
 START_TEST(test_rebuild__finds_free_names_also_for_long_ones)
 {
     const char *prefix = arena_printf(&arena, "%0*d", TOPIC_NAME_MAX - 1, 0);
@@ -360,6 +405,8 @@ int main(void)
     tcase_add_test(tc, test_snapshot__has_links_mirrors_and_producer_ranges);
     tcase_add_test(tc, test_change_with_a_wrong_topic__changes_none);
     tcase_add_test(tc, test_late_steps_of_the_sync__do_not_undo_a_users_change);
+    tcase_add_test(tc,
+                   test_late_copies__change_only_mirrors_of_a_link_that_syncs);
     tcase_add_test(tc, test_rebuild__finds_free_names_also_for_long_ones);
     tcase_add_test(
         tc, test_failover_of_5000_topics__is_one_entry_and_one_audit_event);

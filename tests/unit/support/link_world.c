@@ -109,6 +109,7 @@ struct exchange {
     struct route_session *session;
     struct broker *broker;
     const void *request;
+    bool as_broker;
     size_t size; /* the response's size */
 };
 
@@ -134,9 +135,9 @@ static void on_response(struct route_call *call,
 
 static void submit(struct env *env, void *arg)
 {
-    static const struct route_identity admin = {.principal = "admin",
-                                                .host = "192.0.2.7"};
     struct exchange *e = arg;
+    const struct route_identity admin = {
+        .principal = "admin", .host = "192.0.2.7", .internal = e->as_broker};
     (void)env;
     e->session = route_session_open(broker_shard(e->broker, 1), &admin);
     route_submit(e->session, &e->call, e->request);
@@ -152,7 +153,8 @@ void *site_request(struct site *site, int16_t api, int16_t version,
 {
     struct exchange e = {.call = {api, version, on_response, &e, NULL},
                          .broker = entry(site)->broker,
-                         .request = request};
+                         .request = request,
+                         .as_broker = site->as_broker};
     const struct codec_message *message = codec_api_find(api)->response;
     void *body = arena_alloc(&arena, message->body->size);
     struct wire_reader r;
@@ -261,17 +263,8 @@ int64_t site_end(struct site *site, const char *topic)
 }
 
 /* ---- groups -------------------------------------------------------------- */
-static bool try_commit(struct site *site, const struct offset_commit_request *q)
-{
-    const struct find_coordinator_request find = {.key = q->group_id};
-    (void)site_request(site, API_FIND_COORDINATOR, 3, &find);
-    const struct offset_commit_response *r =
-        site_request(site, API_OFFSET_COMMIT, 6, q);
-    return r->topics->partitions->error_code == KAFKA_NONE;
-}
-
-void site_commit(struct site *site, const char *group, const char *topic,
-                 int64_t offset, int32_t epoch)
+int16_t site_try_commit(struct site *site, const char *group, const char *topic,
+                        int64_t offset, int32_t epoch)
 {
     struct offset_commit_request_partition p = {
         .committed_offset = offset,
@@ -283,7 +276,18 @@ void site_commit(struct site *site, const char *group, const char *topic,
                                             .generation_id_or_member_epoch = -1,
                                             .topics = &t,
                                             .n_topics = 1};
-    EVENTUALLY(try_commit(site, &q));
+    const struct find_coordinator_request find = {.key = q.group_id};
+    (void)site_request(site, API_FIND_COORDINATOR, 3, &find);
+    const struct offset_commit_response *r =
+        site_request(site, API_OFFSET_COMMIT, 6, &q);
+    return r->topics->partitions->error_code;
+}
+
+void site_commit(struct site *site, const char *group, const char *topic,
+                 int64_t offset, int32_t epoch)
+{
+    EVENTUALLY(site_try_commit(site, group, topic, offset, epoch) ==
+               KAFKA_NONE);
 }
 
 struct offset_fetch_response_partition site_committed(struct site *site,

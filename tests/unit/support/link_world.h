@@ -19,6 +19,7 @@ struct site {
     int n;
     /* The feature levels for site_start; NULL: those of this release. */
     const struct levels *levels;
+    bool as_broker; /* requests come from a broker, as a link's do */
 };
 
 extern struct sim *link_sim;
@@ -49,11 +50,13 @@ void site_delete(struct site *site, const char *topic);
 int16_t site_grow(struct site *site, const char *topic, int32_t partitions);
 void site_configure(struct site *site, const char *topic, const char *key,
                     const char *value);
-/* The next five functions act on partition 0. */
+/* The next six functions act on partition 0. */
 int16_t site_produce(struct site *site, const char *topic, int records);
 int16_t site_write(struct site *site, const char *topic, int records,
                    const char *key, const char *value);
 int64_t site_end(struct site *site, const char *topic); /* -1: unknown */
+int16_t site_try_commit(struct site *site, const char *group, const char *topic,
+                        int64_t offset, int32_t epoch);
 void site_commit(struct site *site, const char *group, const char *topic,
                  int64_t offset, int32_t epoch);
 struct offset_fetch_response_partition site_committed(struct site *site,
