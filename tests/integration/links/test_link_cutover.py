@@ -108,6 +108,22 @@ def test_a_group_moves_without_skipping_or_repeating(east, west, protocol):
     assert sorted(seen, key=int) == numbered(0, total)
 
 
+def test_failover_says_when_the_clamped_offsets_are_unknown(east, west):
+    unknown = "how far group offsets are behind"
+    east.topic("pay", numbered(0, 10))
+    link = Link("pay", east, west)
+    link.create()
+    link.wait(lambda status: status["state"] == "active")
+    comes_to(lambda: link.run("failover --dry-run").stdout, lambda text: unknown not in text)
+    east.end_all(east.ports)
+    west.end_all(west.ports)
+    for node in west.ports:
+        west.restart(node)
+    west.healthy()
+    link.wait(lambda status: status["state"] == "unavailable")
+    assert unknown in link.run("failover --dry-run").stdout
+
+
 def test_failover_from_a_dead_source_and_failback(east, west):
     east.topic("pay", numbered(0, 10))
     east.topic("pay-idle", numbered(0, 5))

@@ -108,6 +108,11 @@ static void print_loss(const struct cli *cli, const json_t *link)
     printf("Aborted: %lld open transaction(s), counted per partition\n",
            r.open_transactions);
     printf("Clamped: %zu group offset(s)\n", json_array_size(clamped));
+    if (row_number(link, "sync_age_ms") < 0) {
+        printf(
+            "Unknown: how far group offsets are behind, because the current "
+            "controller has not completed a sync\n");
+    }
     if (row_is(link, "state", "active")) {
         printf(
             "The source responded at the last sync. If it is still up, "
