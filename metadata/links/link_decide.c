@@ -32,41 +32,6 @@ static bool takes_topics(const struct image_link *link)
     return link != NULL && link->phase != LINK_PHASE_CLOSED && !link->paused;
 }
 
-/* The existing topic that an item of the change alters, or NULL. */
-static const char *altered_topic(const struct change *change, int item)
-{
-    return change->kind == CHANGE_ALTER_CONFIGS ? change->u.configs[item].topic
-           : change->kind == CHANGE_CREATE_PARTITIONS
-               ? change->u.more[item].name
-               : NULL;
-}
-
-/* The broker that syncs a link can be paused for any time between reading the
- * source and writing, so only the controller knows whether a copy is late. */
-bool decide_reject_late_copy(struct decide *d, const struct change *change)
-{
-    const struct uuid *link = &change->by.link;
-    if (uuid_is_zero(link)) {
-        return false;
-    }
-    if (!takes_topics(image_link_by_id(d->image, link))) {
-        reject(d, KAFKA_INVALID_REQUEST, NOT_SYNCING);
-        return true;
-    }
-    for (int i = 0; i < change->n; i++) {
-        const char *name = altered_topic(change, i);
-        const struct image_topic *topic =
-            name != NULL ? image_topic(d->image, name, strlen(name)) : NULL;
-        if (topic != NULL && (!mirror_follows_link(topic->mirror.state) ||
-                              !uuid_equal(&topic->mirror.link, link))) {
-            reject(d, KAFKA_INVALID_REQUEST,
-                   "The link no longer mirrors the topic %s.", name);
-            return true;
-        }
-    }
-    return false;
-}
-
 enum err decide_check_new_mirror(const struct decide *d,
                                  const struct image_mirror *mirror,
                                  bool internal,
@@ -614,4 +579,47 @@ void decide_link(struct decide *d, const struct change *change)
     } else if (d->records.size > 0 && c->action < LINK_PIN) {
         audit(d, change);
     }
+}
+
+/* ---- copies from the source ---------------------------------------------- */
+/* The existing topic that an item of the change alters, or NULL. */
+static const char *altered_topic(const struct change *change, int item)
+{
+    return change->kind == CHANGE_ALTER_CONFIGS ? change->u.configs[item].topic
+           : change->kind == CHANGE_CREATE_PARTITIONS
+               ? change->u.more[item].name
+               : NULL;
+}
+
+/* The broker that syncs a link can be paused for any time between reading the
+ * source and writing, so only the controller knows whether a copy is late. */
+bool decide_reject_late_copy(struct decide *d, const struct change *change)
+{
+    if (uuid_is_zero(&change->by.link)) {
+        return false;
+    }
+    const struct image_link *link =
+        image_link_by_id(d->image, &change->by.link);
+    if (!takes_topics(link)) {
+        reject(d, KAFKA_INVALID_REQUEST, NOT_SYNCING);
+        return true;
+    }
+    /* Group settings are copied only while the link has a mirror. */
+    if (change->kind == CHANGE_ALTER_CONFIGS &&
+        find_mirror(d->image, link, false) == NULL) {
+        reject(d, KAFKA_INVALID_REQUEST, "The link no longer mirrors a topic.");
+        return true;
+    }
+    for (int i = 0; i < change->n; i++) {
+        const char *name = altered_topic(change, i);
+        const struct image_topic *topic =
+            name != NULL ? image_topic(d->image, name, strlen(name)) : NULL;
+        if (topic != NULL && !(belongs_to(topic, link) &&
+                               mirror_follows_link(topic->mirror.state))) {
+            reject(d, KAFKA_INVALID_REQUEST,
+                   "The link no longer mirrors the topic %s.", name);
+            return true;
+        }
+    }
+    return false;
 }

@@ -282,6 +282,20 @@ static enum kafka_error copy_count(struct uuid link, const char *name)
                                .u.more = &item});
 }
 
+static enum kafka_error copy_group_setting(struct uuid link)
+{
+    char key[] = "share.auto.offset.reset", value[] = "earliest";
+    const struct image_config config = {key, value};
+    const struct metadata_config_change item = {.resource = "g",
+                                                .scope = CONFIG_GROUP,
+                                                .n_configs = 1,
+                                                .configs = &config};
+    return run((struct change){.kind = CHANGE_ALTER_CONFIGS,
+                               .by.link = link,
+                               .n = 1,
+                               .u.configs = &item});
+}
+
 START_TEST(test_late_copies__change_only_mirrors_of_a_link_that_syncs)
 {
     begin_linked(3);
@@ -299,6 +313,9 @@ START_TEST(test_late_copies__change_only_mirrors_of_a_link_that_syncs)
                      KAFKA_INVALID_REQUEST);
     ck_assert_int_eq(topic("t0")->n_partitions, 1);
     ck_assert_int_eq(topic("t2")->n_partitions, 2);
+    ck_assert_int_eq(copy_group_setting(link), KAFKA_NONE);
+    ACT(LINK_FAILOVER, "t1 t2");
+    ck_assert_int_eq(copy_group_setting(link), KAFKA_INVALID_REQUEST);
 }
 END_TEST
 
