@@ -56,6 +56,9 @@ enum level {
     LEVEL_ACL_ROLES = LEVEL_TXN_ADDITIONS,
     /* A change that copies from a link's source names the link. */
     LEVEL_LINK_COPIES = LEVEL_TXN_ADDITIONS,
+    /* A control entry closes a partition's active segment
+     * (partition/storage/erasure/roll.h). */
+    LEVEL_ROLL_ENTRIES,
     LEVEL_END
 };
 #define LEVEL_OLDEST LEVEL_NONE

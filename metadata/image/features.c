@@ -15,28 +15,28 @@ static const struct feature features[] = {
             LEVEL_AUDIT,   LEVEL_DIRECTORIES,  LEVEL_APART,
             LEVEL_HISTORY, LEVEL_ROLES,        LEVEL_ROUTING,
             LEVEL_QUEUES,  LEVEL_LINKS,        LEVEL_RECOVERY,
-            LEVEL_SCHEMAS, LEVEL_TXN_ADDITIONS},
+            LEVEL_SCHEMAS, LEVEL_TXN_ADDITIONS, LEVEL_ROLL_ENTRIES},
      .rises_only = true},
     /* Version 1 enables consumer groups (KIP-848). */
     {.name = FEATURE_GROUPS,
      .max = 1,
-     .at = {[LEVEL_GROUPS] = 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1}},
+     .at = {[LEVEL_GROUPS] = 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1}},
     /* The newest metadata version is 30 in Kafka 4.3, and 33 in 4.4. */
     {.name = FEATURE_METADATA,
      .min = 7,
      .max = 33,
      .at = {30, 30, 30, 30, 30, 30, 30, 30, 30, 30,
-            30, 30, 30, 30, 30, 30, 30, 30, 33, 33},
+            30, 30, 30, 30, 30, 30, 30, 30, 33, 33, 33},
      .rises_only = true},
     /* Version 1 enables share groups (KIP-932). */
-    {.name = FEATURE_SHARE, .max = 1, .at = {[LEVEL_QUEUES] = 1, 1, 1, 1, 1}},
+    {.name = FEATURE_SHARE, .max = 1, .at = {[LEVEL_QUEUES] = 1, 1, 1, 1, 1, 1}},
     /* Version 1 enables streams groups (KIP-1071). */
-    {.name = FEATURE_STREAMS, .max = 1, .at = {[LEVEL_QUEUES] = 1, 1, 1, 1, 1}},
+    {.name = FEATURE_STREAMS, .max = 1, .at = {[LEVEL_QUEUES] = 1, 1, 1, 1, 1, 1}},
     /* With version 2, producers get a new epoch after each transaction
      * (KIP-890). */
     {.name = "transaction.version",
      .max = 2,
-     .at = {0, 0, 0, 0, 0, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2}},
+     .at = {0, 0, 0, 0, 0, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2}},
 };
 #define N_FEATURES ((int)(sizeof features / sizeof *features))
 
