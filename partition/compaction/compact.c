@@ -411,12 +411,20 @@ static bool has_horizon(const struct batch_header *h)
     return (h->attributes & BATCH_DELETE_HORIZON) != 0;
 }
 
+static bool is_kept_last(const struct compact *c, int64_t offset)
+{
+    return c->keeps_last && offset + 1 == c->end.v;
+}
+
 static bool record_stays(const struct compact *c, const struct batch_header *h,
                          const struct batch_record *record)
 {
     kafka_offset offset = {h->base_offset.v + record->offset_delta};
     if (c->log_start.v > 0) {
         return offset.v >= c->log_start.v;
+    }
+    if (is_kept_last(c, offset.v)) {
+        return true;
     }
     if (record->key == NULL) {
         return false; /* as Kafka: what has no key has no place here */
@@ -438,8 +446,8 @@ static struct outcome batch_look(const struct compact *c, const uint8_t *batch,
     while (status == ERR_OK && batch_records_next(&r, &record)) {
         o.all++;
         if (record_stays(c, &r.header, &record)) {
-            bool tombstone = record.value == NULL;
             int64_t offset = r.header.base_offset.v + record.offset_delta;
+            bool tombstone = record.value == NULL && !is_kept_last(c, offset);
             o.kept++;
             o.tombstones = o.tombstones || tombstone;
             o.unmarked = o.unmarked || (tombstone && offset < c->to.v &&

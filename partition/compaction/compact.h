@@ -60,6 +60,9 @@ struct compact {
     int64_t now_ms, delete_retention_ms; /* for new delete horizons */
     struct expiry_time expiry; /* decides whether a horizon has passed */
     bool keeps_markers;
+    /* The run ends at the end of the log, whose last record then stays. Without
+     * it, some consumers could never reach the end offset. */
+    bool keeps_last;
     kafka_offset from; /* the map's start; earlier keys are dealt with */
     kafka_offset to;   /* the map's end: moved back when it is full */
     kafka_offset end;  /* of the run's last segment */

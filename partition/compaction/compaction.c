@@ -273,6 +273,7 @@ static void compaction_begin(struct partition *p, struct expiry_time now)
     struct compact *c = &k->c;
     c->delete_retention_ms = p->config.delete_retention_ms;
     c->keeps_markers = p->config.keeps_markers;
+    c->keeps_last = c->end.v == p->log.high_watermark.v;
     c->from = segments_compacted(&p->segments).v > partition_local_start(p).v
                   ? segments_compacted(&p->segments)
                   : partition_local_start(p);

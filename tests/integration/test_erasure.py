@@ -47,7 +47,7 @@ def read_committed(broker, topic):
     consumer.assign([TopicPartition(topic, 0)])
     values = []
     while not (message := consumer.poll(60)).error():
-        values.append(message.value().decode())
+        values.append(message.value() and message.value().decode())
     position = consumer.position([TopicPartition(topic, 0)])[0].offset
     consumer.close()
     return values, position
@@ -71,8 +71,7 @@ def test_trim_inside_an_aborted_batch(broker):
     assert files_with(broker, "trimmed-value")
     broker.call("topic trim orders -p 0 --before 1 --yes")
     wait_until_erased(broker, "trimmed-value")
-    # The consumer also passes the marker at offset 5, so it has no lag.
-    assert read_committed(broker, "orders") == (["committed-value"], 6)
+    assert read_committed(broker, "orders") == (["committed-value"], 5)
 
 
 def test_key_and_value_of_an_idle_compacted_topic(broker):
@@ -84,8 +83,13 @@ def test_key_and_value_of_an_idle_compacted_topic(broker):
     for key, value in [("stays", "kept"), ("private-key", "private-value"), ("private-key", None)]:
         producer.produce("users", value, key)
     assert producer.flush(60) == 0
+    wait_until_erased(broker, "private-value")
+    # The log's last record stays, so that every consumer reaches the end offset.
+    assert read_committed(broker, "users") == (["kept", None], 3)
+    producer.produce("users", "later", "other")
+    assert producer.flush(60) == 0
     wait_until_erased(broker, "private-")
-    assert read_committed(broker, "users")[0] == ["kept"]
+    assert read_committed(broker, "users") == (["kept", "later"], 4)
 
 
 def test_deleted_topic_after_a_change_of_the_shard_count(broker):
