@@ -121,6 +121,13 @@ const struct alert alerts[] = {
      "{{ $labels.topic }} to compact",
      "Compaction is disabled, fails or cannot keep up, so the topic grows. "
      "Check log.cleaner.enable, free disk space and the broker's log."},
+    {"FlotillaErasureLate",
+     "flotilla_erasure_age_seconds > flotilla_erasure_deadline_seconds", "1m",
+     "warning",
+     "{{ $labels.instance }} has kept deleted data for "
+     "{{ $value | humanizeDuration }}",
+     "The erasure deadline has passed. `flotilla cluster health` gives the "
+     "reason, and the broker's log names the partitions."},
     {"FlotillaFutureTimestamp",
      "max by (topic) (flotilla_topic_timestamp_ahead_seconds) > 3600", "5m",
      "warning",

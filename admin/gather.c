@@ -196,6 +196,7 @@ static void add_cluster(struct gathering *g, struct broker_shard *s)
     }
     device_stats_gather(dirs, &n->devices);
     n->kept = shard_disks_kept(s);
+    n->erasure = broker_erasure_health(s->broker);
     n->node = broker_node(s->broker);
     for (int i = 0; i < CONFIG_LISTENERS_MAX; i++) {
         n->certificates[i] =

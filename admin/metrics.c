@@ -342,6 +342,16 @@ static void corrupt_replicas(struct page *p, const struct broker_stats *n)
     page_count(p, sum);
 }
 
+static void erasure_age(struct page *p, const struct broker_stats *n)
+{
+    page_number(p, SECONDS(n->erasure.status.age_ms));
+}
+
+static void erasure_deadline(struct page *p, const struct broker_stats *n)
+{
+    page_number(p, SECONDS(n->erasure.deadline_ms));
+}
+
 static void kept_files(struct page *p, const struct broker_stats *n)
 {
     for (int i = 0; i < KEPT_REASONS && n->kept.known; i++) {
@@ -943,6 +953,12 @@ const struct metric metrics[] = {
     {"flotilla_corrupt_replicas", GAUGE, {0}, EACH, NULL,
      "Replicas on this broker with a corrupt segment that is not repaired yet.",
      corrupt_replicas},
+    {"flotilla_erasure_age_seconds", GAUGE, {0}, EACH, NULL,
+     "Age of the oldest data that is due for erasure on this broker: the time "
+     "since its deletion, or since it was written to the WAL.", erasure_age},
+    {"flotilla_erasure_deadline_seconds", GAUGE, {0}, EACH, NULL,
+     "The age by which deleted data should be erased; 0 if erasure is off.",
+     erasure_deadline},
     {"flotilla_kept_files", GAUGE, {"reason"}, EACH, NULL,
      "Files that repairs have kept, as `flotilla log kept` lists them. Absent "
      "until the first scan has finished.", kept_files},

@@ -56,6 +56,7 @@ struct broker_stats {
     uint32_t offline_dirs;
     struct device_stats devices;
     struct kept_totals kept;
+    struct erasure_health erasure;
     struct env_usage process;
 };
 struct broker_stats *broker_stats_new(void);

@@ -14,6 +14,7 @@
 #include "broker/shard/shard_disks.h"
 #include "broker/peers/start_check.h"
 #include "partition/compaction/compaction_memory.h"
+#include "partition/erasure_status.h"
 #include "raft/recovery/move_limits.h"
 
 #define BROKER_PATH_SIZE LAYOUT_PATH_MAX
@@ -29,7 +30,8 @@ struct broker {
     atomic_bool controller_lost; /* it does not respond to heartbeats */
     struct replay_budget replay_budget;
     struct compaction_memory compaction_memory;
-    atomic_int corrupt_replicas;    /* that no other replica could repair */
+    atomic_int corrupt_replicas; /* that no other replica could repair */
+    struct published_erasure erasure[BROKER_SHARDS_MAX];
     atomic_int n_loading;           /* replicas: shard/shard_loads.h */
     atomic_bool has_diverged_files; /* disk/diverged.h */
     struct layout layout;           /* of the shards' directories */

@@ -125,6 +125,18 @@ static void check_store(struct broker *b, struct health_check *c)
     }
 }
 
+struct erasure_health broker_erasure_health(const struct broker *b)
+{
+    struct erasure_health health = {
+        .deadline_ms =
+            ERASURE_DEADLINE_INTERVALS *
+            (uint64_t)broker_config_int(b->config, "log.erase.interval.ms")};
+    for (unsigned i = 0; i < BROKER_SHARDS_MAX; i++) {
+        erasure_status_add(&health.status, erasure_status_read(&b->erasure[i]));
+    }
+    return health;
+}
+
 void broker_health(struct broker *b, struct health *out)
 {
     static const char *const names[] = {

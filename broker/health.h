@@ -5,6 +5,8 @@
 
 #include <stdbool.h>
 
+#include "partition/erasure_status.h"
+
 struct broker;
 
 enum health_check_id {
@@ -34,6 +36,13 @@ static inline bool health_decides_readiness(enum health_check_id id)
 {
     return id != HEALTH_REGISTERED;
 }
+
+struct erasure_health {
+    struct erasure_status status; /* of all shards */
+    uint64_t deadline_ms;         /* 0: erasure is off */
+};
+/* Callable from any thread. */
+struct erasure_health broker_erasure_health(const struct broker *broker);
 
 /* Updates HEALTH_IN_SYNC. The broker calls this a few times a second. */
 void health_update_in_sync(struct broker *broker);

@@ -101,6 +101,10 @@ static void on_appended(void *sm, const struct group_entry *entry)
         if (p->group == NULL || group_entry_is_stored(p->group, entry->index)) {
             bypass_recovered(p, entry->index, e);
         }
+    } else if (entry->type == ENTRY_CONTROL &&
+               control_is_roll(entry->payload, entry->size)) {
+        e->rolls = true;
+        roll_appended(p, entry->index);
     }
 }
 
@@ -137,6 +141,7 @@ static void on_truncated(void *sm, log_index first)
     }
     ASSERT(p->log.last.v == first.v - 1);
     bypass_truncated(p, first);
+    roll_truncated(p);
     epochs_truncate(&p->log.epochs, first);
     mirror_truncated(p);
     producers_rebuild(p);

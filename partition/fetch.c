@@ -19,6 +19,7 @@
 #include "partition/read/read_source.h"
 #include "partition/read/read_state.h"
 #include "partition/read/segment_reads.h"
+#include "partition/record/roll_marker.h"
 #include "partition/tier/read/tier_find.h"
 
 /* What an answer keeps alive, in one piece of memory with its iovecs. */
@@ -86,6 +87,13 @@ static uint32_t memory_find(const struct partition *p, kafka_offset offset)
                : ring_count(&p->log.ring);
 }
 
+static bool is_left_out(const struct partition_fetch *req,
+                        const struct log_entry *e)
+{
+    return req->roll_markers != ROLL_MARKERS_RETURNED &&
+           is_roll_marker(e->attributes, e->producer_id);
+}
+
 /* How many entries from place `from` on belong to the answer. */
 static uint32_t memory_extent(const struct partition *p,
                               const struct partition_fetch *req, uint32_t from,
@@ -101,7 +109,7 @@ static uint32_t memory_extent(const struct partition *p,
         if (e->type != ENTRY_DATA) {
             continue;
         }
-        if (e->base_offset.v + e->last_delta >= limit) {
+        if (e->base_offset.v + e->last_delta >= limit || is_left_out(req, e)) {
             break;
         }
         if (bytes + e->size > req->max_bytes &&
@@ -214,9 +222,32 @@ static void memory_aborted(struct partition *p, struct partition_fetch *req,
     tell_aborted(req);
 }
 
+static void fetch_nothing_left(struct partition *p, struct partition_fetch *req,
+                               kafka_offset limit);
+
+/* Advances `at` past the roll markers that the fetch begins with. Returns false
+ * if it has no other batch below its limit. */
+static bool skip_roll_markers(const struct partition *p,
+                              struct partition_fetch *req, uint32_t *at)
+{
+    for (; *at < ring_count(&p->log.ring); (*at)++) {
+        const struct log_entry *e = ring_at(&p->log.ring, *at);
+        if (is_left_out(req, e)) {
+            req->read_from.v = e->base_offset.v + 1;
+        } else if (e->type == ENTRY_DATA) {
+            break;
+        }
+    }
+    return req->read_from.v < partition_limit(p, req->isolation).v;
+}
+
 static void fetch_memory(struct partition *p, struct partition_fetch *req,
                          uint32_t from)
 {
+    if (!skip_roll_markers(p, req, &from)) {
+        fetch_nothing_left(p, req, partition_limit(p, req->isolation));
+        return;
+    }
     uint32_t n, end = memory_extent(p, req, from, &n);
     if (n == 0) {
         return;
@@ -630,10 +661,20 @@ static void ahead_done(struct fetch_read *a)
     env_timer_start(&a->unwanted, LIMIT_FETCH_AHEAD_MS);
 }
 
+static bool has_unwanted_markers(const struct source_read *io,
+                                 const struct partition_fetch *req)
+{
+    return req->roll_markers != ROLL_MARKERS_RETURNED && io->status == ERR_OK &&
+           io->transactions && roll_markers_exist(io->data, io->size);
+}
+
 static bool ahead_has_for(const struct fetch_read *a,
                           const struct partition_fetch *req)
 {
     struct batch_header head;
+    if (a->state == READ_READY && has_unwanted_markers(&a->io, req)) {
+        return false;
+    }
     return req->at_least_one || a->state == READ_AHEAD ||
            (batch_header_read(a->io.data, a->io.size, &head) == ERR_OK &&
             (int64_t)batch_size(&head) <= req->max_bytes);
@@ -676,6 +717,12 @@ static bool ahead_take(struct partition *p, struct partition_fetch *req,
 }
 
 /* ---- reading ------------------------------------------------------------- */
+/* Whether the fetch has left out a roll marker, and returns nothing for it. */
+static bool omits_empty_batch(const struct partition_fetch *req)
+{
+    return req->roll_markers == ROLL_MARKERS_OMITTED &&
+           req->read_from.v > req->offset.v;
+}
 
 /* Nothing is left between the reader and `limit`. Only a batch moves a reader
  * on, so it gets an empty one that ends there. */
@@ -683,7 +730,7 @@ static void fetch_nothing_left(struct partition *p, struct partition_fetch *req,
                                kafka_offset limit)
 {
     kafka_offset last = {limit.v - 1};
-    if (last.v < req->offset.v ||
+    if (last.v < req->offset.v || omits_empty_batch(req) ||
         (req->max_bytes < BATCH_HEADER_SIZE && !req->at_least_one)) {
         return;
     }
@@ -708,7 +755,9 @@ static bool read_behind_gap(struct fetch_read *r)
     r->io.offset = r->io.end;
     kafka_offset limit = partition_limit(p, req->isolation);
     uint32_t at = memory_find(p, r->io.offset);
-    if (r->tiered && r->io.offset.v < limit.v) {
+    if (omits_empty_batch(req)) {
+        req->read_from = r->io.offset;
+    } else if (r->tiered && r->io.offset.v < limit.v) {
         limit = r->io.offset; /* the next chunk may be cold */
     }
     if (r->io.offset.v < limit.v && at == ring_count(&p->log.ring) &&
@@ -739,13 +788,31 @@ static void read_over(struct fetch_read *r)
     partition_unref(p);
 }
 
+/* A read of nothing but roll markers becomes a gap. */
+static void remove_roll_markers(struct fetch_read *r)
+{
+    struct source_read *io = &r->io;
+    io->size = roll_markers_remove(io->data, io->size);
+    if (io->size > 0) {
+        io->end =
+            batches_end(io->data, io->size, io->offset, &io->transactions);
+        return;
+    }
+    read_buffers_release(r->partition->shard, io->memory, io->reusable);
+    tier_receipt_close(io->receipt, true);
+    aborted_free(&io->aborted);
+    io->memory = io->data = NULL;
+    io->receipt = NULL;
+    io->reusable = io->transactions = false;
+    io->status = ERR_NOT_FOUND;
+    r->req->read_from = io->end;
+}
+
 static void read_done(struct source_read *io)
 {
     struct fetch_read *r = io->arg;
     struct partition *p = r->partition;
     struct partition_fetch *req = r->req;
-    bool gap = r->io.status == ERR_NOT_FOUND && !partition_is_closed(p) &&
-               r->io.offset.v >= p->log.start.v && !read_went_cold(r);
     r->held = r->io.size;
     if (r->state == READ_ABANDONED) {
         aborted_free(&r->io.aborted);
@@ -760,6 +827,11 @@ static void read_done(struct source_read *io)
     }
     (void)slow_request_check(p, "Fetch", WAIT_DISK_READ, r->since_ms);
     req->tiered = r->tiered;
+    if (has_unwanted_markers(io, req)) {
+        remove_roll_markers(r);
+    }
+    bool gap = r->io.status == ERR_NOT_FOUND && !partition_is_closed(p) &&
+               r->io.offset.v >= p->log.start.v && !read_went_cold(r);
     if (!gap) {
         read_answer(r);
     } else if (read_behind_gap(r)) {
@@ -923,11 +995,11 @@ bool partition_is_still_cold(struct partition *p,
                              const struct partition_fetch *req)
 {
     struct tier_find find = {
-        .offset = req->offset, .wants_chunk = true, .skips_gaps = true};
+        .offset = req->read_from, .wants_chunk = true, .skips_gaps = true};
     if (partition_is_closed(p)) {
         return false;
     }
-    if (!is_tiered(p, req->offset)) {
+    if (!is_tiered(p, req->read_from)) {
         return req->error != KAFKA_NONE && disk_reads_are_stalled(p);
     }
     if (tier_find_now(p, &find) == ERR_OK) {
@@ -1030,6 +1102,7 @@ bool partition_fetch(struct partition *p, struct partition_fetch *req)
     req->aborted = NULL;
     req->n_aborted = 0;
     req->n_offsets = 0;
+    req->read_from = req->offset;
     req->cold = req->tiered = false;
     req->diverging_epoch = -1;
     req->diverging_end.v = -1;

@@ -13,7 +13,8 @@
  * iterations. */
 struct log_entry {
     raft_term_t term;
-    enum entry_type type;
+    enum entry_type type : 8;
+    bool rolls : 1; /* a roll entry (storage/erasure/roll.h) */
     uint32_t size, crc;
     int32_t last_delta;       /* -1 if the entry is not a batch */
     kafka_offset base_offset; /* for a non-batch, the next offset */

@@ -206,7 +206,7 @@ static void partition_free(struct partition *p)
     ASSERT(!p->turn.queued && p->group == NULL);
     ASSERT(produce_is_idle(p) && hold_count(&p->holds) == 0);
     ASSERT(!fetch_is_reading_ahead(&p->read_ahead));
-    ASSERT(p->tier.leader == NULL);
+    ASSERT(p->tier.leader == NULL && p->roll.request == NULL);
     repair_forget(p);
     corruption_free(p);
     retention_skip(p);
@@ -331,6 +331,7 @@ void partition_stop_jobs(struct partition *p)
     compaction_stop(p);
     repair_stop(p);
     refetch_stop(p);
+    roll_stop(p);
 }
 
 static void partition_gone(struct partition *p)

@@ -92,6 +92,10 @@ struct partition_shard_options {
     /* Recycled segments (storage/recycle.h); 0 ms turns them off. */
     uint64_t recycle_ms, recycle_bytes_min;
     uint64_t erase_ms; /* see storage/erasure/erasure.h; 0: nothing is erased */
+    struct published_erasure *erasure_status; /* or NULL */
+    /* raft_host_erasure_due_ms, or 0 once the host is freed. May be NULL. */
+    uint64_t (*wal_erasure_due_ms)(void *arg);
+    void *erasure_arg;
     struct disk_space *space; /* of `dir`; NULL: unlimited */
     struct io_scheduler *io;  /* of `dir`; NULL: nothing is scrubbed */
     /* Longest time between two looks for segments to delete or to compact, and
@@ -327,6 +331,14 @@ struct aborted_transaction {
 /* Reads whole batches from `offset` on, below the high watermark (isolation
  * 1: below the last stable offset). If `at_least_one`, the first batch is
  * given even when larger than max_bytes. */
+enum roll_marker_handling { /* see record/roll_marker.h */
+                            ROLL_MARKERS_RETURNED,
+                            /* They are left out. If no batch follows one, an
+                             * empty batch advances the consumer's position. */
+                            ROLL_MARKERS_SKIPPED,
+                            ROLL_MARKERS_OMITTED, /* the same without an empty
+                                                     batch */
+};
 struct partition_fetch {
     kafka_offset offset;
     int32_t max_bytes;
@@ -336,6 +348,7 @@ struct partition_fetch {
     int32_t last_fetched_epoch;   /* -1: not checked */
     bool from_follower_ok;        /* rack-aware read from a follower */
     bool skips_cold;              /* does not wait for the object store */
+    enum roll_marker_handling roll_markers;
     void (*cb)(struct partition_fetch *req); /* only when the call gave false */
     void *arg;
     /* out */
@@ -355,6 +368,7 @@ struct partition_fetch {
     int32_t n_aborted;
     /* private: pins of chunks and read buffers */
     struct fetch_pins *pins;
+    kafka_offset read_from; /* after the roll markers that were left out */
     struct partition *partition;
     struct group_read barrier;
 };

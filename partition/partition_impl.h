@@ -37,6 +37,7 @@
 #include "partition/slow_requests.h"
 #include "partition/stats.h"
 #include "partition/storage/erasure/erasure.h"
+#include "partition/storage/erasure/roll.h"
 #include "partition/storage/leftovers.h"
 #include "partition/storage/recycle.h"
 #include "partition/storage/retention.h"
@@ -81,6 +82,7 @@ struct partition_shard {
     void *emptied_arg;
 
     struct shard_retention retention;
+    struct shard_erasure erasure;
     struct shard_compaction compaction;
     struct shard_scrub scrub;
     struct segment_watch watch;
@@ -207,6 +209,7 @@ struct partition {
     struct recycling recycling;
     struct retention retention;
     struct erasure erasure;
+    struct segment_roll roll;
     struct leftovers leftovers;
     struct unrestored unrestored;
 

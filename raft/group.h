@@ -331,6 +331,8 @@ uint64_t raft_host_found_position(const struct raft_host *host);
 /* The cluster's level (base/feature_level.h): soon the shard's checkpoint names
  * it, and releases that do not know it refuse the directory. It never falls. */
 void raft_host_set_level(struct raft_host *host, unsigned level);
+/* When the oldest record in the WAL is, or was, due to be erased; 0: none. */
+uint64_t raft_host_erasure_due_ms(const struct raft_host *host);
 /* The groups led here take none in, but for the metadata. */
 void raft_host_pause_newcomers(struct raft_host *host, bool paused);
 /* Brokers that are to lead nothing, as long as others can: their groups hand

@@ -58,6 +58,12 @@ static bool knows_removal(void *arg, const struct partition_id *group,
 }
 
 /* Do groups with members change their protocol so? */
+static uint64_t wal_erasure_due_of(void *arg)
+{
+    const struct broker_shard *s = arg;
+    return s->host != NULL ? raft_host_erasure_due_ms(s->host) : 0;
+}
+
 static bool peer_needs_space(void *arg, struct partition *partition)
 {
     const struct broker_shard *s = arg;
@@ -232,6 +238,9 @@ enum err shard_open(struct broker_shard *s)
         .compaction_memory = &b->compaction_memory,
         .has_started = &s->caught_up,
         .erase_ms = ho.erase_ms,
+        .erasure_status = &b->erasure[s->index],
+        .wal_erasure_due_ms = wal_erasure_due_of,
+        .erasure_arg = s,
         .recycle_ms = (uint64_t)broker_config_int(c, "log.segment.recycle.ms"),
         .recycle_bytes_min =
             (uint64_t)broker_config_int(c, "log.segment.recycle.min.bytes"),

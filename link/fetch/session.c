@@ -135,6 +135,7 @@ void session_build(struct feed *feed, struct exchange *x)
     r->max_wait_ms =
         plan.n_left_out > 0 ? SHORT_WAIT_MS : (int32_t)s->fetch_wait_ms;
     r->min_bytes = 1;
+    r->include_roll_markers = true;
     r->max_bytes =
         (int32_t)(feed->quota_bytes > 0 ? feed->quota_bytes : s->fetch_bytes);
     r->session_id = feed->session_id;

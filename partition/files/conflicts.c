@@ -41,6 +41,8 @@ static const struct file_rule rules[N_FILE_JOBS] = {
     ROW(INDEX_REBUILD,     REPLACE | BUILD, WRITERS | BUILD | MISSING,
                                             .ahead_of = BUILD),
     ROW(CUT,               REPLACE,         WRITERS | BUILD),
+    ROW(SWEEP,             REPLACE | REMOVE, WRITERS | BUILD | REMOVE | SEND,
+                                            .yields = LOW_DISK | OVERDUE),
     ROW(COMPACTION_OUTPUT, 0,               REMOVE),
     ROW(COMPACTION,        BUILD,           BUILD | RECEIVE | REMOVE | SEND,
                                             .yields = LOW_DISK_ONCE | OUTRUN),

@@ -206,6 +206,9 @@ static enum err read_begin(void *sm, struct catchup_job *job)
     if (job->range.file == CATCHUP_FILE_QUERY) {
         return compacted_serve_begin(p, job);
     }
+    if (job->range.file == CATCHUP_FILE_REQUEST) {
+        return roll_serve_begin(p, job);
+    }
     if (kind == TRANSFER_ENTRY && job->range.offset == REFETCH_SEGMENT_AT) {
         return refetch_serve_begin(p, job);
     }
@@ -255,6 +258,9 @@ static void read_end(void *sm, struct catchup_job *job)
     struct transfer_read *r = job->arg;
     if (job->range.file == CATCHUP_FILE_QUERY) {
         compacted_serve_end(job);
+        return;
+    }
+    if (job->range.file == CATCHUP_FILE_REQUEST) {
         return;
     }
     if ((job->range.file & 3) == TRANSFER_ENTRY &&

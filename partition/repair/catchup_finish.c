@@ -382,6 +382,9 @@ void transfer_end(void *sm, bool switched)
         disk_space_runs_low(partition_disk_space(p))) {
         transfer_discard(p->catchup.transfer);
     }
+    if (!switched) {
+        leftovers_expect(p);
+    }
     if (switched && p->catchup.transfer->cut) {
         cut_later(
             p, &p->catchup.transfer->closed[p->catchup.transfer->n_closed - 1]);

@@ -145,8 +145,18 @@ static bool choose_names(const struct partition *p,
     return true;
 }
 
-/* Finds the joint: the leader's segment that contains the last local batch.
- * Starting with the next segment could skip trailing entries that are not
+/* Whether the local log has the entry with which the leader's segment of this
+ * name begins. That is a batch, or the roll entry that began the local active
+ * segment. */
+static bool has_first_entry(const struct partition *p, kafka_offset base)
+{
+    const struct log_state *ours = flush_state(&p->flush);
+    return base.v < ours->next.v ||
+           (base.v > 0 && base.v == ours->base.v && ours->slots > 0);
+}
+
+/* Finds the joint: the leader's last segment whose first entry is in the local
+ * log. Starting with the next segment could skip trailing entries that are not
  * batches. Returns false if the logs cannot be joined. */
 static bool find_joint(const struct partition *p, struct partition_transfer *t)
 {
@@ -156,15 +166,14 @@ static bool find_joint(const struct partition *p, struct partition_transfer *t)
         return true;
     }
     while (t->joint + 1 < t->n_segments &&
-           t->segments[t->joint + 1].base.v < flush_state(&p->flush)->next.v) {
+           has_first_entry(p, t->segments[t->joint + 1].base)) {
         t->joint++;
     }
     while (t->joint > 0 && !can_cut_at(p, t->segments[t->joint].base)) {
         t->joint--;
     }
     kafka_offset joint = t->segments[t->joint].base;
-    t->replaces_all =
-        joint.v >= flush_state(&p->flush)->next.v || !can_cut_at(p, joint);
+    t->replaces_all = !has_first_entry(p, joint) || !can_cut_at(p, joint);
     /* If the leader has compacted past the joint, it may have removed
      * tombstones for older local records. Replace the whole log. */
     if (t->compacted.v > joint.v &&

@@ -223,8 +223,81 @@ static bool may_delete_aside(const struct partition *p)
     return removal_decide(cause) == REMOVAL_DELETE;
 }
 
+/* ---- the files of unfinished jobs ---------------------------------------- */
+struct sweep_job {
+    struct env_work work;
+    struct partition *partition, *copy;
+    enum err list_status, status;
+};
+
+void leftovers_expect(struct partition *p)
+{
+    p->leftovers.sweep_at.v = flush_state(&p->flush)->index.v + 1;
+}
+
+/* The job may have written a segment list that names its files. */
+static void sweep_job_run(struct env_work *work)
+{
+    struct sweep_job *job = work->arg;
+    struct partition *copy = job->copy;
+    const struct segment_list *list = &copy->segments;
+    if (partition_segment_count(copy) > 0) {
+        job->list_status = manifest_write(
+            copy->env, copy->dir, segments_closed(list),
+            segments_closed_count(list), segments_compacted(list),
+            segments_frames_good(list));
+    }
+    job->status =
+        job->list_status == ERR_OK ? leftovers_sweep(copy) : job->list_status;
+}
+
+static void sweep_job_done(struct env_work *work)
+{
+    struct sweep_job *job = work->arg;
+    struct partition *p = job->partition;
+    files_release(p, JOB_SWEEP);
+    segments_written(p, job->list_status);
+    if (job->status == ERR_OK) {
+        p->leftovers.sweep_at.v = 0;
+    }
+    load_copy_free(job->copy);
+    mem_free(job);
+    partition_unref(p);
+}
+
+/* A checkpoint that failed half way may name the files, and a replica that has
+ * lost entries may need them. A later flush ends both doubts. */
+static bool may_sweep(const struct partition *p)
+{
+    return p->leftovers.sweep_at.v != 0 && p->life == PARTITION_OPEN &&
+           p->leftovers.sweep_at.v <= flush_state(&p->flush)->index.v &&
+           !flush_is_unusable(&p->flush) && group_log_is_intact(p->group) &&
+           flush_salvage_tried(&p->flush) == SALVAGE_EXACT &&
+           !raft_disk_is_dead(p->disk);
+}
+
+static void sweep_if_due(struct partition *p)
+{
+    if (!may_sweep(p)) {
+        files_cancel(p, JOB_SWEEP);
+        return;
+    }
+    if (files_holders(&p->files, JOB_SWEEP) > 0 ||
+        !files_request(p, JOB_SWEEP, sweep_if_due)) {
+        return;
+    }
+    struct sweep_job *job = mem_zalloc(sizeof *job);
+    job->partition = p;
+    job->copy = load_copy_new(p);
+    ASSERT(removal_decide(leftover_cause(job->copy)) == REMOVAL_DELETE);
+    files_acquire(p, JOB_SWEEP);
+    partition_ref(p);
+    partition_work(p->env, &job->work, sweep_job_run, sweep_job_done, job);
+}
+
 void leftovers_maintain(struct partition *p)
 {
+    sweep_if_due(p);
     if (p->leftovers.keep) {
         replica_files_keep_aside(p);
     } else if (p->leftovers.aside && may_delete_aside(p) &&

@@ -1,10 +1,11 @@
 /* Files in a replica's directory that its checkpoint does not name.
  *
  * If the replica's log is intact, they remain from an interrupted flush,
- * compaction, transfer or removal, and are deleted. Otherwise they may be the
- * last good copy. They are renamed to NAME.aside, and deleted when the replica
- * has recovered its log from a leader. If the recovery lost data, the files
- * become NAME.saved, which only the operator deletes. */
+ * compaction, transfer or removal, and are deleted: at startup, or once the
+ * replica has flushed again. Otherwise they may be the last good copy. They are
+ * renamed to NAME.aside, and deleted when the replica has recovered its log
+ * from a leader. If the recovery lost data, the files become NAME.saved, which
+ * only the operator deletes. */
 #ifndef PARTITION_STORAGE_LEFTOVERS_H
 #define PARTITION_STORAGE_LEFTOVERS_H
 
@@ -16,6 +17,9 @@ struct removal_cause;
 struct leftovers {
     bool aside; /* there are .aside files */
     bool keep;  /* the .aside files must still be renamed to .saved */
+    /* A job has left files behind, which are deleted once this index is
+     * flushed. 0: none has. */
+    log_index sweep_at;
     /* Only in a worker's copy: the segments that have a .corrupt file. */
     struct segment *corrupt;
     size_t n_corrupt;
@@ -46,8 +50,11 @@ void leftovers_save_segment(const struct partition *p,
 /* ---- on the shard's thread ----------------------------------------------- */
 /* Takes over what a worker has found and changed. */
 void leftovers_adopt(struct partition *p, struct partition *copy);
-/* Deletes the .aside files on a worker, once the replica has recovered its
- * log. */
+/* Call when a flush or a transfer has ended without a checkpoint that names its
+ * files. They may hold records that are deleted later. */
+void leftovers_expect(struct partition *p);
+/* Deletes those files and the .aside files on a worker, once the replica has
+ * recovered its log. */
 void leftovers_maintain(struct partition *p);
 
 #endif

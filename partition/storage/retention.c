@@ -9,6 +9,7 @@
  *   kind 3, share groups:    an entry of share/share_table.h
  *   kind 4, mirror:          an entry of mirror/mirror_log.h
  *   kind 5, tier:            a change of tier/tier_list.h
+ *   kind 6, roll:            nothing; see erasure/roll.h
  * Big-endian. An entry that is not understood ends the process. A new kind
  * comes with a level (base/feature_level.h): no broker gets one that it does
  * not know.
@@ -32,6 +33,7 @@
 #define CONTROL_SHARE 3
 #define CONTROL_MIRROR 4
 #define CONTROL_TIER 5
+#define CONTROL_ROLL 6
 #define CONTROL_HEAD 4
 /* The most producers that one entry expires. The next entry follows when it is
  * applied, and no more producers than this can be added in between. */
@@ -94,6 +96,12 @@ kafka_offset control_log_start(const uint8_t *payload, uint32_t size)
     return (kafka_offset){is_start ? get_i64(payload + CONTROL_HEAD) : -1};
 }
 
+bool control_is_roll(const uint8_t *payload, uint32_t size)
+{
+    return size == CONTROL_HEAD && get_u16(payload) == CONTROL_VERSION &&
+           get_u16(payload + 2) == CONTROL_ROLL;
+}
+
 /* Only the effect on producers, which a restart replays. The mirror's own
  * state is in the checkpoint. */
 static bool apply_mirror(struct partition *p, const uint8_t *at, size_t size)
@@ -149,6 +157,9 @@ void control_apply(struct partition *p, const uint8_t *payload, uint32_t size)
             case CONTROL_TIER:
                 good = apply_tier(p, body, rest);
                 break;
+            case CONTROL_ROLL: /* it takes effect in the flush */
+                good = rest == 0;
+                break;
             default:
                 break;
         }
@@ -176,7 +187,8 @@ static enum err propose_control(struct partition *p, uint16_t kind,
     put_u16(head + 2, kind);
     struct iovec payload[] = {{head, sizeof head},
                               {(void *)(uintptr_t)body, size}};
-    enum err status = group_propose(p->group, ENTRY_CONTROL, payload, 2, index);
+    enum err status = group_propose(p->group, ENTRY_CONTROL, payload,
+                                    size > 0 ? 2 : 1, index);
     ASSERT(IMPLIES(status == ERR_OK, index->v == p->log.last.v));
     return status;
 }
@@ -226,6 +238,14 @@ enum err control_propose_tier(struct partition *p,
         propose_control(p, CONTROL_TIER, body.data, body.size, &index);
     buffer_free(&body);
     return status;
+}
+
+enum err control_propose_roll(struct partition *p)
+{
+    log_index index;
+    return roll_is_supported(p)
+               ? propose_control(p, CONTROL_ROLL, NULL, 0, &index)
+               : ERR_NOT_READY;
 }
 
 void retention_touch(struct partition *p)
@@ -579,12 +599,12 @@ static void maintain(struct partition *p)
         tier_leader_wake(p);
     }
     files_poll(p);
+    erasure_maintain(p);
     if (p->life == PARTITION_OPEN && !flush_is_unusable(&p->flush)) {
         retention_remove(p);
         future_timestamps_check(p);
         leftovers_maintain(p);
         corruption_maintain(p);
-        erasure_maintain(p);
         compaction_look(p);
         recycle_maintain(p);
     }
@@ -607,6 +627,7 @@ static void retention_run(struct env_timer *timer)
         env_timer_start(timer, 0);
         return;
     }
+    erasure_pass_ended(shard);
     compaction_consider(shard);
     env_timer_start(timer, shard->options.retention_check_ms);
 }

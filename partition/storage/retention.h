@@ -54,6 +54,7 @@ MUST_USE enum err control_propose_log_start(struct partition *p,
                                             kafka_offset offset);
 MUST_USE enum err control_propose_tier(struct partition *p,
                                        const struct tier_change *change);
+MUST_USE enum err control_propose_roll(struct partition *p);
 /* Proposes to expire some producers last seen before `before_ms`. Returns
  * ERR_NOT_FOUND if no producer can be expired. */
 MUST_USE enum err control_propose_forget(struct partition *p,
@@ -66,6 +67,8 @@ bool control_read_mirror(const uint8_t *payload, uint32_t size,
                          struct mirror_entry *out);
 /* The log start that a control entry sets; -1 for any other kind. */
 kafka_offset control_log_start(const uint8_t *payload, uint32_t size);
+/* Whether a control entry closes the active segment (erasure/roll.h). */
+bool control_is_roll(const uint8_t *payload, uint32_t size);
 /* On a leader, proposes a control entry that changes nothing. */
 void retention_touch(struct partition *p);
 /* Where the local segments would start under retention.*, and under

@@ -28,6 +28,7 @@
 #include "partition/files/replica_dir.h"
 #include "partition/limits.h"
 #include "partition/partition_impl.h"
+#include "partition/record/roll_marker.h"
 #include "partition/storage/removal/removal.h"
 #include "partition/state_snapshot.h"
 #include "partition/tier/tier_leader.h"
@@ -234,6 +235,7 @@ static void reset(struct partition *p)
     bypass_reset(&p->bypass);
     recycle_give_up(p);
     erasure_reset(p);
+    p->roll.last.v = 0;
     p->flush.dir_made = false;
     p->log.start.v = 0;
     tier_list_free(&p->tier.list);
@@ -318,7 +320,8 @@ static int64_t segment_age_max(const struct partition *p, kafka_offset base)
 static bool closes_by_age(const struct partition *p, const struct log_entry *e,
                           kafka_offset base, int64_t age, kafka_offset start)
 {
-    return age > segment_age_max(p, base) || erasure_is_roll_marker(e) ||
+    return age > segment_age_max(p, base) ||
+           is_roll_marker(e->attributes, e->producer_id) ||
            (start.v > base.v && age > erasure_segment_age_ms(p));
 }
 
@@ -355,8 +358,8 @@ static int64_t batch_time(const struct log_entry *e, const struct settle *s)
  *
  * Segments of one name must begin with the same entry on every replica
  * (catchup.c): but for the log's first, which begins with the first entry, that
- * is a batch. While there is none there are no files; releases that know no
- * levels could not tell their followers. */
+ * is a batch or a roll entry. While there is none there are no files; releases
+ * that know no levels could not tell their followers. */
 static void plan_anew(struct partition *p, struct settle *s)
 {
     if (bypass_last_index(&p->bypass).v > p->log.applied.v) {
@@ -365,7 +368,8 @@ static void plan_anew(struct partition *p, struct settle *s)
     bool no_files = s->from.slots == 0 && s->from.next.v > 0;
     uint64_t rest = 0;
     size_t first = s->n_entries;
-    bool gone = false; /* something that is not written yet */
+    bool gone = false;  /* something that is not written yet */
+    bool rolls = false; /* a roll entry follows a batch that stays */
     if (!no_files && (partition_local_start(p).v < s->from.next.v ||
                       !files_available(p, JOB_DROP_ALL))) {
         return;
@@ -373,18 +377,22 @@ static void plan_anew(struct partition *p, struct settle *s)
     for (size_t i = 0; i < s->n_entries; i++) {
         const struct log_entry *e =
             ring_at(&p->log.ring, ring_find(&p->log.ring, s->entries[i].index));
-        if (e->type != ENTRY_DATA) {
+        if (e->rolls) {
+            first = i < first ? i : first;
+            rolls = rolls || rest > 0;
+        } else if (e->type != ENTRY_DATA) {
             continue;
-        }
-        if (e->base_offset.v + e->last_delta < partition_local_start(p).v) {
+        } else if (e->base_offset.v + e->last_delta <
+                   partition_local_start(p).v) {
             gone = true;
+            first = s->n_entries;
         } else {
             first = i < first ? i : first;
             rest += e->size;
         }
     }
     if (!no_files &&
-        (rest > (uint64_t)p->config.segment_bytes ||
+        (rest > (uint64_t)p->config.segment_bytes || rolls ||
          (!gone && s->from.position == 0) ||
          (first == s->n_entries && group_level(p->group) < LEVEL_FEATURES))) {
         return;
@@ -426,6 +434,13 @@ static void plan_rolls(struct partition *p, struct settle *s)
         if (e->type == ENTRY_CONTROL &&
             control_log_start(e->payload, e->size).v > start.v) {
             start = control_log_start(e->payload, e->size);
+        }
+        if (in->rolls && position > 0) {
+            ASSERT(!one && e->index.v > bypass_last_index(&p->bypass).v);
+            e->roll = true;
+            gone = false;
+            position = 0;
+            s->n_closed++;
         }
         if (e->type != ENTRY_DATA) {
             continue;
@@ -739,6 +754,9 @@ void settle_end(void *sm, struct settle_job *job)
     } else if (s->new_log != NULL) { /* written, but no checkpoint names it */
         env_file_close(s->new_log);
         env_file_close(s->new_side);
+    }
+    if (job->status != ERR_OK && s->created) {
+        leftovers_expect(p); /* the next flush may roll at other offsets */
     }
     for (size_t i = 0; i < s->n_entries; i++) {
         if (s->entries[i].chunk != NULL) {

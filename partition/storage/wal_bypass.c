@@ -162,8 +162,8 @@ bool bypass_begin(void *sm, struct bypass_run *run)
     }
     run->durable_size =
         most(flushed->position, ranges_end(&p->bypass.prewritten));
-    run->needs_flush =
-        flushed->position == 0 || partition_local_start(p).v >= flushed->next.v;
+    run->needs_flush = flushed->position == 0 || roll_is_pending(p) ||
+                       partition_local_start(p).v >= flushed->next.v;
     if (run->needs_flush || !place_entries(p, run) || !choose_start(p, run) ||
         !ranges_add(&p->bypass.prewritten, run->from, run->to)) {
         return false;
@@ -208,7 +208,8 @@ void bypass_recovered(struct partition *p, log_index index,
 {
     uint64_t end = position_of(p, e->bytes) + e->size;
     if (flush_state(&p->flush)->position > 0 && e->size >= ENV_BLOCK_SIZE &&
-        block_floor(end) <= p->bypass.file_bytes && !p->bypass.paused) {
+        block_floor(end) <= p->bypass.file_bytes && !p->bypass.paused &&
+        !roll_is_pending(p)) {
         p->bypass.last = index;
         p->bypass.end = most(p->bypass.end, end);
         p->bypass.prewritten.unverified_end = p->bypass.end;

@@ -65,6 +65,11 @@ static bool is_under_replicated(const struct group *g)
             in_sync < member_change_n_desired(&g->change));
 }
 
+uint64_t raft_host_erasure_due_ms(const struct raft_host *host)
+{
+    return host->life == HOST_RUNNING ? wal_erasure_due_ms(host->wal) : 0;
+}
+
 void raft_host_stats(const struct raft_host *host, struct raft_stats *sum)
 {
     struct wal_stats log;

@@ -282,6 +282,9 @@ struct wal_stats {
     /* of flushes, from giving one to the disk until it is durable */
     struct histogram flush;
 };
+/* When the oldest record in the files is, or was, due to be erased: `erase_ms`
+ * after it was written. 0: they hold no record. */
+uint64_t wal_erasure_due_ms(const struct wal *wal);
 void wal_stats(const struct wal *wal, struct wal_stats *out);
 /* How long the last few writes took to become durable, on average. */
 uint64_t wal_recent_write_ms(const struct wal *wal);

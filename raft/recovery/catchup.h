@@ -41,9 +41,10 @@
 /* Bytes of one range: one message on the bulk lane. */
 #define CATCHUP_RANGE_MAX (1u << 20)
 
-/* A read of this file number is a query to the state machine. It takes no
- * lease. */
+/* Reads of these file numbers are a query and a request to the state machine.
+ * They take no lease. */
 #define CATCHUP_FILE_QUERY UINT64_MAX
+#define CATCHUP_FILE_REQUEST (UINT64_MAX - 1)
 
 /* A range of a file. What the number means is between the state machine that
  * made the manifest and the one that reads it; it must stay the same in later

@@ -234,7 +234,8 @@ static void serve_read(struct group *g, struct rpc_request *request,
         rpc_respond(request, ERR_BUSY, NULL, 0);
         return;
     }
-    if (range->file != CATCHUP_FILE_QUERY)
+    if (range->file != CATCHUP_FILE_QUERY &&
+        range->file != CATCHUP_FILE_REQUEST)
         lease(g);
     s = mem_zalloc(sizeof *s);
     s->group = g;

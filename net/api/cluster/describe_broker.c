@@ -37,12 +37,19 @@ static void health_back(struct api_metadata_step *step)
 {
     const struct self_call *call = (struct self_call *)step;
     struct request *rq = step->rq;
+    struct erasure_health erasure = broker_erasure_health(rq->shard->broker);
     const struct describe_broker_response out = {
         .node_id = broker_node(rq->shard->broker),
         .wall_clock_ms = env_machine_ms(rq->shard->env),
         .not_ready_reason = why_not_ready(call),
         .corrupt_replicas = call->health.corrupt_replicas,
-        .has_diverged_files = call->health.has_diverged_files};
+        .has_diverged_files = call->health.has_diverged_files,
+        .erasure_age_ms = (int64_t)erasure.status.age_ms,
+        .erasure_deadline_ms = (int64_t)erasure.deadline_ms,
+        .erasure_delay_reason = wire_str_of(
+            erasure.status.age_ms > 0 ? erasure_wait_text(erasure.status.wait)
+                                      : ""),
+        .erasure_needs_finalization = erasure.status.needs_level};
     call->done(rq, &out);
 }
 

@@ -9,12 +9,16 @@
 #include "net/api/records/fetch_call.h"
 #include "net/front.h"
 #include "net/quota/throttle.h"
+#include "net/usage/request_usage.h"
 #include "partition/limits.h"
 
 /* How often a session reads its idle partitions anyway. The choice of a replica
  * by rack depends on peer status, which no watch reports. */
 #define REFRESH_MS 10000
 #define REFRESH_BY_RACK_MS 500
+/* Some clients of older versions fail on a response that has only an empty
+ * batch. */
+#define FIRST_VERSION_WITH_EMPTY_BATCH 11
 
 static void round_begin(struct fetch_call *call);
 
@@ -24,6 +28,21 @@ static bool is_long_poll(const struct fetch_call *call)
 }
 
 /* ---- taking the request apart -------------------------------------------- */
+/* A link would take a missing marker for lost records. The links and backups of
+ * earlier releases are known only by their client ids. */
+static enum roll_marker_handling roll_marker_handling(
+    const struct fetch_call *call)
+{
+    enum client_role role = request_reader_role(call->rq);
+    if (call->in.include_roll_markers || role == ROLE_LINK ||
+        role == ROLE_BACKUP) {
+        return ROLL_MARKERS_RETURNED;
+    }
+    return call->rq->api_version >= FIRST_VERSION_WITH_EMPTY_BATCH
+               ? ROLL_MARKERS_SKIPPED
+               : ROLL_MARKERS_OMITTED;
+}
+
 static struct fetch_part *part_prepare(struct fetch_call *call,
                                        const struct image_topic *topic,
                                        enum kafka_error error,
@@ -59,6 +78,7 @@ static struct fetch_part *part_prepare(struct fetch_call *call,
         .current_leader_epoch = in->current_leader_epoch,
         .last_fetched_epoch = in->last_fetched_epoch,
         .skips_cold = true,
+        .roll_markers = roll_marker_handling(call),
         .high_watermark = {-1},
         .diverging_epoch = -1,
     };

@@ -1,76 +1,124 @@
 #include "partition/storage/erasure/erasure.h"
 
 #include "base/env/env_clock.h"
-#include "base/feature_level.h"
 #include "base/log/log.h"
 #include "partition/partition_impl.h"
 
-#define ROLL_MARKER_BYTES 78
+/* Records of unknown age are due after this part of the interval. Otherwise
+ * every restart or move would postpone their erasure. */
+#define RESTORED_PART 10
+/* A shard logs this many late partitions at most, once per interval. */
+#define WARNINGS_MAX 10
+
+static uint64_t interval_ms(const struct partition *p)
+{
+    return p->shard->options.erase_ms;
+}
 
 /* Tiered segments must keep their bytes, and go by local retention. */
 static bool is_enabled(const struct partition *p)
 {
-    return p->shard->options.erase_ms > 0 && !p->config.tier.enabled &&
+    return interval_ms(p) > 0 && !p->config.tier.enabled &&
            partition_tier_list(p)->count == 0;
-}
-
-/* ---- roll markers -------------------------------------------------------- */
-bool erasure_is_roll_marker(const struct log_entry *e)
-{
-    return (e->attributes & BATCH_CONTROL) != 0 &&
-           e->producer_id == ROLL_MARKER_PRODUCER_ID;
 }
 
 int64_t erasure_segment_age_ms(const struct partition *p)
 {
-    return is_enabled(p) ? (int64_t)p->shard->options.erase_ms / 2 : INT64_MAX;
+    return is_enabled(p) ? (int64_t)interval_ms(p) / 2 : INT64_MAX;
 }
 
-/* The marker has no timestamp, so it changes no lookup by time. */
-static void append_roll_marker(struct partition *p, const char *reason)
+static uint64_t due_from_now(const struct partition *p)
 {
-    struct batch_builder builder;
-    uint8_t header[BATCH_HEADER_SIZE];
-    const uint8_t *batch;
-    size_t size;
-    log_index index;
-    kafka_offset offset = p->log.end;
-    control_batch_make(&builder, ROLL_MARKER_PRODUCER_ID, 0,
-                       &(struct control_batch){.type = CONTROL_COMMIT}, -1,
-                       &batch, &size);
-    ASSERT(size == ROLL_MARKER_BYTES);
-    batch_stamp(batch, size, offset, (int32_t)partition_role(p).term.v, -1, -1,
-                header);
-    struct iovec payload[] = {
-        {header, sizeof header},
-        {(void *)(uintptr_t)(batch + sizeof header), size - sizeof header}};
-    if (group_propose(p->group, ENTRY_DATA, payload, 2, &index) == ERR_OK) {
-        p->erasure.marker = index;
-        log_info("partition",
-                 "%s: closing the active segment at offset %lld, %s", p->name,
-                 (long long)offset.v, reason);
+    return env_now_ms(p->env) + interval_ms(p);
+}
+
+static bool is_due(const struct partition *p, uint64_t due_ms)
+{
+    return due_ms != 0 && env_now_ms(p->env) >= due_ms;
+}
+
+static uint64_t earlier(uint64_t a_ms, uint64_t b_ms)
+{
+    return a_ms == 0 || (b_ms != 0 && b_ms < a_ms) ? b_ms : a_ms;
+}
+
+/* ---- records below the log start ----------------------------------------- */
+static bool has_deleted_records(const struct partition *p)
+{
+    return is_enabled(p) && partition_segment_count(p) > 0 &&
+           p->log.start.v > partition_segment_at(p, 0).base.v &&
+           p->log.start.v > p->erasure.erased.v;
+}
+
+/* Each segment has its own due time, so a log that is trimmed quickly is never
+ * rewritten. Only the newest one's matters, because the others expire. */
+static void track_deleted_records(struct partition *p)
+{
+    struct erasure *e = &p->erasure;
+    bool is_restored = e->is_restored;
+    e->is_restored = false;
+    if (!has_deleted_records(p)) {
+        e->due_ms = e->newest_due_ms = 0;
+        return;
     }
-    batch_builder_free(&builder);
+    size_t i = partition_segment_find(p, (kafka_offset){p->log.start.v - 1});
+    kafka_offset newest = partition_segment_at(p, i).base;
+    if (e->newest_due_ms == 0 || e->newest.v != newest.v) {
+        e->newest = newest;
+        e->newest_due_ms = due_from_now(p);
+    }
+    if (is_restored) {
+        e->newest_due_ms =
+            earlier(e->newest_due_ms,
+                    env_now_ms(p->env) + interval_ms(p) / RESTORED_PART + 1);
+    }
+    e->due_ms = earlier(i == 0 ? 0 : e->due_ms, e->newest_due_ms);
 }
 
-static bool may_append(struct partition *p)
+/* This includes a log whose records are all deleted, if a job kept the flush
+ * from dropping its segments. */
+static bool active_is_due(const struct partition *p)
 {
-    struct group_role role = partition_role(p);
-    return role.is_leader && role.ready && !p->config.deleted &&
-           mirror_check_write(p) == KAFKA_NONE &&
-           group_level(p->group) >= LEVEL_TRANSACTIONS &&
-           (p->erasure.marker.v <= flush_state(&p->flush)->index.v ||
-            p->erasure.marker.v > p->log.last.v);
+    const struct log_state *active = flush_state(&p->flush);
+    return is_due(p, p->erasure.newest_due_ms) &&
+           p->erasure.newest.v == active->base.v && active->position > 0;
 }
 
-static bool has_only_roll_marker(const struct log_state *active)
+bool erasure_wants_rewrite(const struct partition *p)
 {
-    return active->position == ROLL_MARKER_BYTES && active->running_max < 0 &&
-           active->next.v == active->base.v + 1;
+    const struct erasure *e = &p->erasure;
+    return is_due(p, e->newest_due_ms) && is_enabled(p) &&
+           segments_closed_count(&p->segments) > 0 &&
+           segments_closed(&p->segments)[0].base.v == e->newest.v &&
+           flush_log_start(&p->flush).v > e->newest.v &&
+           flush_log_start(&p->flush).v > e->erased.v &&
+           retention_expired_segments(p) == 0;
 }
 
-/* A batch that is not flushed yet may close the segment without a marker, but
- * not by its age if the segment began with a timestamp in the future. */
+void erasure_rewritten(struct partition *p, kafka_offset offset)
+{
+    p->erasure.erased = offset;
+    p->erasure.due_ms = p->erasure.newest_due_ms = 0;
+}
+
+void erasure_reset(struct partition *p)
+{
+    p->erasure.erased.v = 0;
+    p->erasure.is_restored = true;
+}
+
+/* ---- max.compaction.lag.ms ----------------------------------------------- */
+static bool exceeds_lag(const struct partition *p, int64_t first_ms)
+{
+    const struct partition_config *c = &p->config;
+    return c->cleanup_compact && !c->compaction_off &&
+           partition_tier_list(p)->count == 0 && c->max_compaction_lag_ms > 0 &&
+           expiry_age_ms(env_expiry_time(p->env), first_ms) >
+               c->max_compaction_lag_ms;
+}
+
+/* A batch that is not flushed yet may close the segment, but not by its age if
+ * the segment began with a timestamp in the future. */
 static bool may_close_by_itself(const struct partition *p)
 {
     const struct log_state *active = flush_state(&p->flush);
@@ -78,87 +126,137 @@ static bool may_close_by_itself(const struct partition *p)
            clocks_agree(active->first_timestamp, log_state_first_ms(active));
 }
 
-static bool awaits_compaction(const struct partition *p)
+static bool active_exceeds_lag(const struct partition *p)
 {
     const struct log_state *active = flush_state(&p->flush);
-    const struct partition_config *c = &p->config;
-    return c->cleanup_compact && !c->compaction_off &&
-           c->max_compaction_lag_ms > 0 && active->position > 0 &&
-           !may_close_by_itself(p) && !has_only_roll_marker(active) &&
-           expiry_age_ms(env_expiry_time(p->env), log_state_first_ms(active)) >
-               c->max_compaction_lag_ms;
+    return active->position > 0 && p->log.start.v < p->log.end.v &&
+           !may_close_by_itself(p) &&
+           exceeds_lag(p, log_state_first_ms(active));
 }
 
-/* ---- records below the log start ----------------------------------------- */
-static bool is_due(const struct partition *p)
+/* Whether the oldest segment that is not compacted must be by now. */
+static bool uncompacted_exceeds_lag(const struct partition *p)
 {
-    return p->erasure.due_ms != 0 && env_now_ms(p->env) >= p->erasure.due_ms;
+    kafka_offset from = segments_compacted(&p->segments);
+    if (!p->config.cleanup_compact || partition_segment_count(p) == 0) {
+        return false;
+    }
+    size_t i = partition_segment_find(p, from);
+    if (i == segments_closed_count(&p->segments)) {
+        return active_exceeds_lag(p);
+    }
+    struct segment s = partition_segment_at(p, i);
+    return exceeds_lag(p, s.first_ms) &&
+           (p->config.min_compaction_lag_ms <= 0 ||
+            expiry_age_ms(env_expiry_time(p->env), segment_time(&s)) >=
+                p->config.min_compaction_lag_ms);
 }
 
-/* Starts the wait when the first segment gets deleted records, and again for
- * the next segment: a log that is trimmed quickly is never rewritten. */
-static void track_first_segment(struct partition *p)
+static void track_compaction(struct partition *p)
 {
     struct erasure *e = &p->erasure;
-    kafka_offset start = flush_log_start(&p->flush);
-    kafka_offset base = partition_segment_count(p) > 0
-                            ? partition_segment_at(p, 0).base
-                            : start;
-    if (!is_enabled(p) || start.v <= base.v || start.v <= e->erased.v) {
-        e->due_ms = 0;
-    } else if (e->due_ms == 0 || e->base.v != base.v) {
-        e->due_ms = env_now_ms(p->env) + p->shard->options.erase_ms;
-        e->base = base;
+    kafka_offset from = segments_compacted(&p->segments);
+    if (!uncompacted_exceeds_lag(p)) {
+        e->compaction_due_ms = 0;
+    } else if (e->compaction_due_ms == 0 || e->uncompacted.v != from.v) {
+        e->compaction_due_ms = due_from_now(p);
+        e->uncompacted = from;
     }
 }
 
-bool erasure_wants_rewrite(const struct partition *p)
+/* ---- the status ---------------------------------------------------------- */
+static uint64_t age_ms(const struct partition_shard *shard, uint64_t due_ms)
 {
-    return is_due(p) && is_enabled(p) &&
-           segments_closed_count(&p->segments) > 0 &&
-           segments_closed(&p->segments)[0].base.v == p->erasure.base.v &&
-           retention_expired_segments(p) == 0;
+    uint64_t later_ms =
+        env_now_ms(shard->options.env) + shard->options.erase_ms;
+    return due_ms != 0 && later_ms > due_ms ? later_ms - due_ms : 0;
 }
 
-void erasure_rewritten(struct partition *p, kafka_offset offset)
+static enum erasure_wait wait_of(const struct partition *p)
 {
-    p->erasure.erased = offset;
-    p->erasure.due_ms = 0;
+    const struct erasure *e = &p->erasure;
+    if (p->life != PARTITION_OPEN) {
+        return ERASURE_WAITS_FOR_REMOVAL;
+    }
+    if (partition_awaits_repair(p)) {
+        return ERASURE_WAITS_FOR_REPAIR;
+    }
+    if (e->needed_roll) {
+        return roll_is_supported(p) ? ERASURE_WAITS_FOR_ROLL
+                                    : ERASURE_WAITS_FOR_LEVEL;
+    }
+    if (files_in_use(&p->files, FILES_SEND | FILES_RECEIVE)) {
+        return ERASURE_WAITS_FOR_PEER;
+    }
+    return e->due_ms == 0 &&
+                   partition_last_stable(p).v < flush_state(&p->flush)->base.v
+               ? ERASURE_WAITS_FOR_TRANSACTION
+               : ERASURE_WAITS_FOR_TURN;
 }
 
-void erasure_reset(struct partition *p)
+static void add_status(struct partition_shard *shard, const char *name,
+                       uint64_t due_ms, enum erasure_wait wait)
 {
-    p->erasure.erased.v = 0;
+    struct shard_erasure *pass = &shard->erasure;
+    struct erasure_status status = {
+        .age_ms = age_ms(shard, due_ms),
+        .wait = wait,
+        .needs_level = wait == ERASURE_WAITS_FOR_LEVEL};
+    erasure_status_add(&pass->status, status);
+    if (status.age_ms > ERASURE_DEADLINE_INTERVALS * shard->options.erase_ms &&
+        env_now_ms(shard->options.env) >= pass->next_warning_ms &&
+        pass->n_warnings < WARNINGS_MAX) {
+        pass->n_warnings++;
+        log_warn("partition",
+                 "%s: erasure is late: deleted data has been kept for %llu s, "
+                 "because %s",
+                 name, (unsigned long long)status.age_ms / 1000,
+                 erasure_wait_text(wait));
+    }
 }
 
-/* A flush drops the segments of an empty log, unless a job was using them. Any
- * entry makes every replica flush again. */
-static void flush_empty_log(struct partition *p)
+void erasure_pass_ended(struct partition_shard *shard)
 {
-    struct erasure *e = &p->erasure;
-    if (!is_enabled(p) || p->log.start.v < p->log.end.v) {
-        e->had_records = true;
-        e->empty_due_ms = 0;
-    } else if (e->had_records || (e->empty_due_ms == 0 && is_due(p))) {
-        e->had_records = false;
-        e->empty_due_ms = env_now_ms(p->env) + p->shard->options.erase_ms / 2;
-    } else if (e->empty_due_ms != 0 && env_now_ms(p->env) >= e->empty_due_ms) {
-        e->empty_due_ms = 0;
-        retention_touch(p);
+    const struct partition_shard_options *o = &shard->options;
+    struct shard_erasure *pass = &shard->erasure;
+    if (o->erase_ms > 0 && o->wal_erasure_due_ms != NULL) {
+        add_status(shard, "the WAL", o->wal_erasure_due_ms(o->erasure_arg),
+                   ERASURE_WAITS_FOR_WAL);
+    }
+    if (o->erasure_status != NULL) {
+        erasure_status_publish(o->erasure_status, pass->status);
+    }
+    *pass = (struct shard_erasure){.next_warning_ms =
+                                       pass->n_warnings > 0
+                                           ? env_now_ms(o->env) + o->erase_ms
+                                           : pass->next_warning_ms};
+}
+
+/* ---- the periodic pass --------------------------------------------------- */
+/* A follower gives its leader one pass to close the segment unasked. */
+static void close_active_segment(struct partition *p)
+{
+    bool needed_before = p->erasure.needed_roll;
+    p->erasure.needed_roll = active_is_due(p) || active_exceeds_lag(p);
+    if (p->erasure.needed_roll && (needed_before || partition_role(p).ready)) {
+        roll_request(p);
     }
 }
 
 void erasure_maintain(struct partition *p)
 {
-    track_first_segment(p);
-    flush_empty_log(p);
-    if (p->log.start.v == p->log.end.v) {
-        return;
+    struct erasure *e = &p->erasure;
+    if (p->life == PARTITION_OPEN && !flush_is_unusable(&p->flush)) {
+        track_deleted_records(p);
+        track_compaction(p);
+        close_active_segment(p);
+    } else if (p->life == PARTITION_STUCK && e->removal_due_ms == 0) {
+        e->removal_due_ms = due_from_now(p);
     }
-    if (is_due(p) && segments_closed_count(&p->segments) == 0 &&
-        may_append(p)) {
-        append_roll_marker(p, "to erase its deleted records");
-    } else if (awaits_compaction(p) && may_append(p)) {
-        append_roll_marker(p, "because of max.compaction.lag.ms");
+    uint64_t due_ms = p->life == PARTITION_OPEN
+                          ? earlier(e->due_ms, e->compaction_due_ms)
+                          : e->removal_due_ms;
+    if (due_ms != 0 && interval_ms(p) > 0) {
+        add_status(p->shard, p->name, due_ms, wait_of(p));
     }
 }

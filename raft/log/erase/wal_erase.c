@@ -334,6 +334,15 @@ static void step(struct env_timer *timer)
     }
 }
 
+uint64_t wal_erasure_due_ms(const struct wal *wal)
+{
+    uint64_t due_ms = 0;
+    for (uint32_t k = 0; k < wal_files_count(&wal->files); k++) {
+        due_ms = earlier(due_ms, file_due_ms(wal_files_at(&wal->files, k)));
+    }
+    return due_ms;
+}
+
 void wal_erase_init(struct wal *wal)
 {
     env_timer_init(wal->env, &wal->erase.timer, step, wal);

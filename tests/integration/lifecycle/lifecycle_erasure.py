@@ -1,7 +1,6 @@
 """The last step: the values that were trimmed or compacted leave the brokers' files.
 
-Erasure may append markers, whose offsets the model cannot predict. So it is off until this step,
-which also makes every broker one that has missed it for a long time.
+Erasure is off until this step, which makes every broker one that has missed it for a long time.
 """
 
 import os
@@ -49,10 +48,9 @@ def require_erased(w, site):
     deleted, live = set(), set()
     for name, index, topic in logs(w):
         log, view = topic.logs[index], site.view(name, index)
-        records = [record for record in view.records if record.offset < log.end]
-        difference = log.record_difference(view._replace(records=records), topic.compacted)
+        difference = log.record_difference(view, topic.compacted)
         expect(not difference or site is w.standby, f"{name}/{index}: {difference}")
-        live |= names(records)
+        live |= names(view.records)
         deleted |= names(log.records)
     deleted -= live
     stored = stored_values(site)
@@ -70,11 +68,4 @@ def erase_deleted_values(w):
         site.defines.append(INTERVAL)
         site.start_all()
     w.events["erased value"] += patiently(require_erased, w, w.primary)
-
-    def require_erased_on_standby():
-        # A mirror appends no marker of its own, so its active segment waits for a record.
-        for name, index, _ in logs(w):
-            w.primary.produce(w.producers[-1], name, index, [(b"last", b"closes the segment")])
-        return require_erased(w, w.standby)
-
-    w.events["erased mirrored value"] += patiently(require_erased_on_standby)
+    w.events["erased mirrored value"] += patiently(require_erased, w, w.standby)

@@ -37,6 +37,8 @@ CASES = [
     ("CorruptionFound", {'corruptions_found_total{file="wal"}': "1x70"}, 1, 60),
     ("CorruptionNotRepaired", {"corrupt_replicas": "0 1x14 0"}, 11, 16),
     ("CompactionBehind", {'topic_compaction_backlog_bytes{topic="t"}': "1e9 2e9x64 0"}, 61, 66),
+    ("ErasureLate", {"erasure_age_seconds": "0 900 960 1020 1080 0",
+                     "erasure_deadline_seconds": "900x6"}, 3, 5),
     ("FutureTimestamp", {'topic_timestamp_ahead_seconds{topic="t"}': "3600 9e4x9 0"}, 6, 11),
     ("TierStoreDown", {"tier_store_up": "1 0x9 1"}, 6, 11),
     ("TierUploadsStalled", {'tier_upload_overdue_seconds{topic="t"}': "0+60x19 0"}, 16, 20),

@@ -12,7 +12,7 @@
 #include "base/mem.h"
 #include "jepsen/support/random.h"
 #include "partition/record/batch.h"
-#include "partition/storage/erasure/erasure.h"
+#include "partition/record/roll_marker.h"
 #include "schema/create_partitions.h"
 #include "schema/create_topics.h"
 #include "schema/delete_records.h"

@@ -12,7 +12,8 @@
 
 static const struct crash_load *const all[] = {
     &crash_load_log,      &crash_load_store,  &crash_load_apart,
-    &crash_load_recycled, &crash_load_erased, &crash_load_trimmed};
+    &crash_load_recycled, &crash_load_erased, &crash_load_trimmed,
+    &crash_load_rolled};
 #define N_LOADS ((int)(sizeof all / sizeof *all))
 
 START_TEST(test_crash_points)

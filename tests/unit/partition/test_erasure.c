@@ -1,5 +1,7 @@
 /* Deleted records leave the files of every replica (storage/erasure/erasure.h).
  */
+#include "jepsen/support/random.h"
+#include "raft/recovery/catchup.h"
 #include "tests/unit/support/cluster_world.h"
 #include "tests/unit/support/disk_search.h"
 
@@ -14,7 +16,15 @@ static void begin(uint64_t seed)
     erase_ms = ERASE_S * 1000;
     small_buffer = true;
     bypass_bytes = 1 << 20; /* sets the feature level, and fills the values */
+    bypass_level = LEVEL_ROLL_ENTRIES;
     producer_begin(VALUE_BYTES);
+}
+
+static void start_with_preferred_leader(void)
+{
+    world_start();
+    sim_run_for(sim, 10 * SIM_S);
+    ck_assert_ptr_eq(leader(), &nodes[0]);
 }
 
 static void end(void)
@@ -55,9 +65,16 @@ static void trim(int64_t before)
     ck_assert_int_eq(req.low_watermark.v, before);
 }
 
+static struct erasure_status status_of(const struct node *n)
+{
+    return erasure_status_read(&n->erasure);
+}
+
 static void expect_erased_below(int64_t start)
 {
     for (int i = 0; i < N; i++) {
+        ck_assert_int_eq(nodes[i].p->log.end.v, producer.value);
+        ck_assert_uint_le(status_of(&nodes[i]).age_ms, DEADLINE / SIM_MS);
         ck_assert_str_eq(holder(&nodes[i], 0), "");
         ck_assert_str_eq(holder(&nodes[i], start - 1), "");
         ck_assert_str_ne(holder(&nodes[i], start), "");
@@ -104,7 +121,7 @@ static void restart_running(void)
 }
 
 /* The log start is inside a batch. In the second round, that batch is in a
- * closed segment, which needs no marker. */
+ * closed segment, which needs no roll entry. */
 START_TEST(test_erasure__trimmed_idle_partition)
 {
     begin(1);
@@ -117,18 +134,21 @@ START_TEST(test_erasure__trimmed_idle_partition)
     sim_run_for(sim, DEADLINE);
     expect_erased_below(start);
     expect_no_more_writes();
+    ck_assert_uint_eq(status_of(&nodes[0]).age_ms, 0);
+    ck_assert_int_eq(leader()->p->roll.last.v > 0, _i == 0);
 
     restart_running();
-    ck_assert_int_eq(leader()->p->log.end.v, producer.value + (_i == 0));
+    ck_assert_int_eq(leader()->p->log.end.v, producer.value);
     ck_assert_uint_eq(segments_closed(&leader()->p->segments)[0].generation, 1);
     expect_readable_from(start);
     end();
 }
 END_TEST
 
-START_TEST(test_erasure__producers_make_the_marker_unnecessary)
+START_TEST(test_erasure__busy_partition_before_finalization)
 {
     begin(2);
+    bypass_level = LEVEL_ROLL_ENTRIES - 1;
     world_start();
     ck_assert(produce_until(30, 60));
     trim(20);
@@ -166,6 +186,186 @@ START_TEST(test_erasure__broker_that_was_down)
 }
 END_TEST
 
+static void finalize(void)
+{
+    bypass_level = LEVEL_ROLL_ENTRIES;
+    for (int i = 0; i < N; i++) {
+        raft_host_set_level(nodes[i].host, bypass_level);
+    }
+}
+
+static void expect_late_until_finalized(void)
+{
+    for (int i = 0; i < N; i++) {
+        struct erasure_status status = status_of(&nodes[i]);
+        ck_assert_int_eq(nodes[i].p->log.end.v, producer.value);
+        ck_assert_uint_gt(status.age_ms, DEADLINE / SIM_MS);
+        ck_assert_int_eq(status.wait, ERASURE_WAITS_FOR_LEVEL);
+        ck_assert(status.needs_level);
+    }
+    finalize();
+    sim_run_for(sim, DEADLINE);
+    for (int i = 0; i < N; i++) {
+        ck_assert_uint_eq(status_of(&nodes[i]).age_ms, 0);
+        ck_assert(!status_of(&nodes[i]).needs_level);
+    }
+}
+
+START_TEST(test_erasure__idle_partition_waits_for_finalization)
+{
+    begin(6);
+    bypass_level = LEVEL_ROLL_ENTRIES - 1;
+    world_start();
+    ck_assert(produce_until(30, 60));
+    trim(20);
+    sim_run_for(sim, DEADLINE + 11 * SIM_S);
+    expect_late_until_finalized();
+    expect_erased_below(20);
+    end();
+}
+END_TEST
+
+/* The log start is where the leader's active segment begins, so only the
+ * followers have something to erase. In the second round, every broker has
+ * forgotten the trim. */
+START_TEST(test_erasure__followers_with_other_segments)
+{
+    begin(7);
+    start_with_preferred_leader();
+    struct node *first = leader();
+    first->p->config.segment_bytes = 5000;
+    ck_assert(produce_until(30, 60));
+    sim_run_for(sim, SIM_S);
+    int64_t start = flush_state(&first->p->flush)->base.v;
+    ck_assert_int_gt(start, 0);
+    trim(start);
+    for (int i = 0; i < N && _i == 1; i++) {
+        crash(&nodes[i], SIM_DROP_ALL);
+        sim_node_restart(nodes[i].sim_node);
+    }
+    sim_run_for(sim, DEADLINE);
+    ck_assert_ptr_eq(leader(), first);
+    expect_erased_below(start);
+    expect_no_more_writes();
+    expect_readable_from(start);
+    end();
+}
+END_TEST
+
+START_TEST(test_erasure__restarts_do_not_postpone_the_rewrite)
+{
+    begin(8);
+    world_start();
+    ck_assert(produce_until(30, 60));
+    trim(20);
+    for (int round = 0; round < 4; round++) {
+        for (int i = 0; i < N; i++) {
+            crash(&nodes[i], SIM_KILL);
+            sim_node_restart(nodes[i].sim_node);
+        }
+        sim_run_for(sim, DEADLINE / 4);
+    }
+    for (int i = 0; i < N; i++) { /* the WAL is erased at its own pace */
+        ck_assert_ptr_null(strstr(holder(&nodes[i], 19), "topics/"));
+        ck_assert_int_eq(nodes[i].p->erasure.erased.v, 20);
+    }
+    end();
+}
+END_TEST
+
+static bool reject_bytes(struct group_fetch *fetch, const uint8_t *bytes)
+{
+    (void)fetch, (void)bytes;
+    return false;
+}
+
+static void ignore_bytes(struct group_fetch *fetch, enum err status,
+                         const uint8_t *bytes)
+{
+    (void)fetch, (void)status, (void)bytes;
+}
+
+static void call_read_from_peers(struct env *env, void *fetch)
+{
+    (void)env;
+    ck_assert(group_fetch(leader()->p->group, fetch));
+}
+
+/* The followers' flushes cannot drop the segments, because a peer reads them.
+ */
+START_TEST(test_erasure__all_records_while_a_peer_reads)
+{
+    struct group_fetch fetch = {
+        .range = {0, 0, 100}, .check = reject_bytes, .cb = ignore_bytes};
+    begin(9);
+    start_with_preferred_leader();
+    ck_assert(produce_until(30, 60));
+    sim_run_for(sim, SIM_S);
+    sim_node_call(leader()->sim_node, 0, call_read_from_peers, &fetch);
+    sim_run_for(sim, SIM_S);
+    trim(producer.value);
+    ck_assert_uint_eq(partition_segment_count(leader()->p), 0);
+    ck_assert_uint_eq(partition_segment_count(nodes[(leader()->id + 1) % N].p),
+                      1);
+    sim_run_for(sim, DEADLINE);
+    for (int i = 0; i < N; i++) {
+        ck_assert_str_eq(holder(&nodes[i], 0), "");
+    }
+    ck_assert(produce_until(40, 60));
+    check_replicas();
+    end();
+}
+END_TEST
+
+static bool has_received_segments(void *node)
+{
+    const struct partition *p = ((struct node *)node)->p;
+    return p != NULL && partition_received_bytes(p) > 3 * config.segment_bytes;
+}
+
+/* The leader dies during the transfer. Its successor still has the entries in
+ * memory, and the follower cuts them into other segments. */
+START_TEST(test_erasure__files_of_a_cancelled_transfer)
+{
+    begin(10);
+    producer.size = 20000;
+    start_with_preferred_leader();
+    ck_assert(produce_until(3, 60));
+    sim_run_for(sim, SIM_S);
+    struct node *old = leader(), *behind = &nodes[(old->id + 1) % N];
+    struct node *successor = &nodes[(old->id + 2) % N];
+    crash(behind, SIM_KILL);
+    ck_assert(produce_until(40, 60));
+    sim_run_for(sim, SIM_S);
+    crash(old, SIM_KILL); /* it forgets its flushed entries */
+    sim_node_restart(old->sim_node);
+    sim_run_for(sim, 8 * SIM_S);
+    ck_assert_ptr_eq(leader(), old);
+    sim_net_throttle(sim, old->sim_node, behind->sim_node, 1000000);
+    sim_node_restart(behind->sim_node);
+    ck_assert(sim_run_while_not(sim, has_received_segments, behind, DEADLINE));
+    behind->p->config.segment_bytes = 100 << 20;
+    crash(old, SIM_KILL);
+    sim_run_for(sim, 10 * SIM_S);
+    ck_assert_ptr_eq(leader(), successor);
+    ck_assert_uint_eq(partition_segment_count(behind->p), 1);
+
+    int64_t start = producer.batches[38]->value;
+    trim(start);
+    sim_run_for(sim, DEADLINE);
+    for (int i = 0; i < 38; i++) {
+        ck_assert_str_eq(holder(behind, producer.batches[i]->value), "");
+    }
+    crash(behind, SIM_DROP_ALL);
+    sim_node_restart(behind->sim_node);
+    sim_node_restart(old->sim_node);
+    sim_run_for(sim, DEADLINE);
+    expect_erased_below(start);
+    expect_readable_from(start);
+    end();
+}
+END_TEST
+
 static void start_compacted(int64_t ahead_ms)
 {
     keyed = config.cleanup_compact = true;
@@ -193,7 +393,7 @@ START_TEST(test_erasure__max_compaction_lag_of_idle_partition)
     }
     expect_no_more_writes();
     restart_running();
-    ck_assert_int_eq(leader()->p->log.end.v, producer.value + 1);
+    ck_assert_int_eq(leader()->p->log.end.v, producer.value);
     end();
 }
 END_TEST
@@ -208,7 +408,7 @@ START_TEST(test_erasure__max_compaction_lag_after_a_future_timestamp)
     ck_assert(produce_until(100, 60));
     producer.later_ms -= AHEAD_MS;
     uint64_t until_ns = sim_now_ns(sim) + 40 * SIM_S;
-    while (leader()->p->log.end.v == producer.value) { /* until the marker */
+    while (leader()->p->roll.last.v == 0) {
         ck_assert_uint_lt(sim_now_ns(sim), until_ns);
         ck_assert(produce_until(producer.n + 1, 60));
         sim_run_for(sim, 5 * SIM_MS);
@@ -219,18 +419,172 @@ START_TEST(test_erasure__max_compaction_lag_after_a_future_timestamp)
 }
 END_TEST
 
+START_TEST(test_erasure__max_compaction_lag_waits_for_finalization)
+{
+    begin(11);
+    bypass_level = LEVEL_ROLL_ENTRIES - 1;
+    start_compacted(0);
+    ck_assert(produce_until(100, 60));
+    sim_run_for(sim, 41 * SIM_S + DEADLINE);
+    expect_late_until_finalized();
+    ck_assert_int_lt(check_tables(), producer.value);
+    end();
+}
+END_TEST
+
+/* The last batch has other tombstones too in some rounds. */
+START_TEST(test_erasure__last_record_stays_until_another_follows)
+{
+    struct reading r;
+    begin(12);
+    start_compacted(0);
+    for (int n = 40, found = 0; found <= _i; n++) {
+        ck_assert(produce_until(n, 60));
+        found += is_tombstone(producer.value - 1);
+    }
+    int64_t tombstone = producer.value - 1;
+    sim_run_for(sim, 30 * SIM_S + 3 * DEADLINE);
+    ck_assert_int_eq(segments_compacted(&leader()->p->segments).v,
+                     producer.value);
+    read_all(leader(), tombstone, &r);
+    ck_assert(r.has_first);
+    ck_assert_uint_eq(partition_compaction_backlog(leader()->p), 0);
+    ck_assert_int_eq(segments_closed(&leader()->p->segments)[0].horizon, 0);
+
+    ck_assert(produce_until(producer.n + 1, 60));
+    sim_run_for(sim, 30 * SIM_S + 3 * DEADLINE);
+    read_all(leader(), tombstone, &r);
+    ck_assert(!r.has_first);
+    check_tables();
+    end();
+}
+END_TEST
+
+/* ---- roll entries at random ---------------------------------------------- */
+static void call_roll(struct env *env, void *arg)
+{
+    (void)env, (void)arg;
+    (void)!control_propose_roll(leader()->p);
+}
+
+static void call_move_start(struct env *env, void *offset)
+{
+    (void)env;
+    (void)!control_propose_log_start(leader()->p, *(kafka_offset *)offset);
+}
+
+static log_index first_index(const struct partition *p, size_t i)
+{
+    struct segment_view v = {
+        .env = p->env, .dir = p->dir, .segment = partition_segment_at(p, i)};
+    struct side_head head;
+    ck_assert_int_eq(segment_view_open(&v, false), ERR_OK);
+    ck_assert_int_eq(segment_read_head(&v, &head), ERR_OK);
+    segment_view_close(&v);
+    return head.first;
+}
+
+/* Segments of one name begin with the same entry, on any replica and at any
+ * time. */
+static void check_names(uint64_t *firsts)
+{
+    for (int n = 0; n < N; n++) {
+        const struct partition *p = nodes[n].p;
+        if (p == NULL || files_in_use(&p->files, ~(unsigned)FILES_SEND)) {
+            continue;
+        }
+        for (size_t i = 0; i < partition_segment_count(p); i++) {
+            uint64_t *first = &firsts[partition_segment_at(p, i).base.v];
+            *first = *first != 0 ? *first : first_index(p, i).v;
+            ck_assert_uint_eq(first_index(p, i).v, *first);
+        }
+    }
+}
+
+static void random_step(struct prng *prng)
+{
+    struct node *l = leader(), *n = &nodes[prng_below(prng, N)];
+    uint64_t choice = prng_below(prng, 12);
+    if (l == NULL || choice < 4) {
+        ck_assert(produce_until(producer.n + 1 + (int)prng_below(prng, 4), 60));
+    } else if (choice < 7) {
+        sim_node_call(l->sim_node, 0, call_roll, NULL);
+    } else if (choice < 9) {
+        kafka_offset start = {producer.value - (int64_t)prng_below(prng, 4)};
+        sim_node_call(l->sim_node, 0, call_move_start, &start);
+    } else if (choice < 11) {
+        sim_run_for(sim, prng_below(prng, 400) * SIM_MS);
+    } else if (nodes[0].p != NULL && nodes[1].p != NULL && nodes[2].p != NULL) {
+        crash(n, prng_below(prng, 2) == 0 ? SIM_KILL : SIM_DROP_ALL);
+    }
+    if (n->p == NULL && prng_below(prng, 5) == 0 && !sim_node_up(n->sim_node)) {
+        sim_node_restart(n->sim_node);
+    }
+}
+
+/* Replicas flush at different times, cut their segments at different sizes,
+ * bypass the WAL in odd rounds, and catch up by transfers. */
+START_TEST(test_roll__segments_of_one_name_are_alike)
+{
+    enum { STEPS = 300 };
+    static uint64_t firsts[STEPS * 4 * 3 + 1];
+    struct prng prng;
+    prng_seed(&prng, (uint64_t)_i);
+    memset(firsts, 0, sizeof firsts);
+    begin(100 + (uint64_t)_i);
+    bypass_bytes = _i % 2 == 1 ? 8192 : bypass_bytes;
+    producer.size = 10000;
+    world_start();
+    for (int step = 0; step < STEPS; step++) {
+        for (int i = 0; i < N; i++) {
+            if (nodes[i].p != NULL) {
+                nodes[i].p->config.segment_bytes = 70000 * (i + 1);
+            }
+        }
+        random_step(&prng);
+        check_names(firsts);
+    }
+    for (int i = 0; i < N; i++) {
+        if (!sim_node_up(nodes[i].sim_node)) {
+            sim_node_restart(nodes[i].sim_node);
+        }
+    }
+    ck_assert(produce_until(producer.n + 3, 60));
+    sim_run_for(sim, 2 * DEADLINE);
+    check_names(firsts);
+    expect_erased_below(leader()->p->log.start.v);
+    expect_readable_from(leader()->p->log.start.v);
+    for (int i = 0; i < N; i++) {
+        ck_assert_uint_eq(nodes[i].shard->scrub.n_found, 0);
+    }
+    end();
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("erasure");
     TCase *tcase = tcase_create("erasure");
     tcase_set_timeout(tcase, 120);
     tcase_add_loop_test(tcase, test_erasure__trimmed_idle_partition, 0, 2);
-    tcase_add_test(tcase, test_erasure__producers_make_the_marker_unnecessary);
+    tcase_add_test(tcase, test_erasure__busy_partition_before_finalization);
     tcase_add_loop_test(tcase, test_erasure__broker_that_was_down, 0, 2);
     tcase_add_loop_test(
         tcase, test_erasure__max_compaction_lag_of_idle_partition, 0, 2);
     tcase_add_test(tcase,
                    test_erasure__max_compaction_lag_after_a_future_timestamp);
+    tcase_add_test(tcase, test_erasure__idle_partition_waits_for_finalization);
+    tcase_add_loop_test(tcase, test_erasure__followers_with_other_segments, 0,
+                        2);
+    tcase_add_test(tcase, test_erasure__restarts_do_not_postpone_the_rewrite);
+    tcase_add_test(tcase, test_erasure__all_records_while_a_peer_reads);
+    tcase_add_test(tcase, test_erasure__files_of_a_cancelled_transfer);
+    tcase_add_test(tcase,
+                   test_erasure__max_compaction_lag_waits_for_finalization);
+    tcase_add_loop_test(
+        tcase, test_erasure__last_record_stays_until_another_follows, 0, 6);
+    tcase_add_loop_test(tcase, test_roll__segments_of_one_name_are_alike, 0,
+                        12);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

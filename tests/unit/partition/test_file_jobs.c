@@ -177,6 +177,12 @@ static void start_cut(struct partition *p)
     recycle_maintain(p);
 }
 
+static void start_sweep(struct partition *p)
+{
+    p->leftovers.sweep_at = flush_state(&p->flush)->index;
+    leftovers_maintain(p);
+}
+
 static kafka_offset trimmed;
 
 static void call_trim(struct env *env, void *arg)
@@ -396,6 +402,7 @@ enum name {
     REBUILD,
     REFETCH,
     CUT,
+    SWEEP,
     RESTORE,
     UPLOAD,
     MOVE,
@@ -431,6 +438,7 @@ static const struct job {
     {"refetch", start_refetch, false, BIT(REFETCH),
      BIT(REPAIR) | BIT(INDEX_REBUILD) | BIT(REFETCH), NULL},
     {"cut", start_cut, false, BIT(CUT), BIT(CUT), NULL},
+    {"sweep", start_sweep, false, BIT(SWEEP), BIT(SWEEP), NULL},
     {"restore", start_restore, false, BIT(UNRESTORED), BIT(RESTORE), is_restored},
     {"upload", start_upload, true, 0, BIT(UPLOAD), is_uploading},
     {"move", start_move, false, BIT(MOVE), BIT(MOVE), has_copied},

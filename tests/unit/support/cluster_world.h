@@ -27,6 +27,7 @@ struct node {
     struct raft_host *host;
     struct partition_shard *shard;
     struct partition *p, *other;
+    struct published_erasure erasure;
     bool refused; /* its log is damaged beyond proof */
 };
 
@@ -141,6 +142,7 @@ static void boot(struct env *env, void *arg)
                                             .read_bytes_max = 4 << 20,
                                             .recycle_ms = recycle_ms,
                                             .erase_ms = erase_ms,
+                                            .erasure_status = &n->erasure,
                                             .tier = tier_options,
                                             .io = host.io};
     n->shard = partition_shard_new(&shard);
@@ -380,7 +382,8 @@ static void producer_end(void)
 struct reading {
     struct partition_fetch req;
     struct node *node;
-    int64_t next, end;
+    int64_t from, next, end;
+    bool has_first; /* a record at `from` */
     bool waiting;
     uint64_t digest;
     int64_t newest[KEYS]; /* value of each key; -1 none or a tombstone */
@@ -393,6 +396,7 @@ static void read_record(struct reading *r, const struct batch_header *h,
     int64_t offset = h->base_offset.v + record->offset_delta;
     r->newest[key_of(offset)] = record->value == NULL ? -1 : offset;
     r->records++;
+    r->has_first |= offset == r->from;
     if (is_tombstone(offset)) {
         ck_assert_int_eq(record->value_size, -1);
     } else {
@@ -426,8 +430,7 @@ static void read_batches(struct reading *r)
             }
             ck_assert_int_eq(batch_records_open(&records, at, size, 1 << 20),
                              ERR_OK);
-            while (h.producer_id != ROLL_MARKER_PRODUCER_ID &&
-                   batch_records_next(&records, &record)) {
+            while (batch_records_next(&records, &record)) {
                 read_record(r, &h, &record);
             }
             r->next = batch_last_offset(&h).v + 1;
@@ -467,7 +470,7 @@ static void call_fetch(struct env *env, void *arg)
 /* All batches from `from` to the high watermark of this replica. */
 static void read_all(struct node *n, int64_t from, struct reading *r)
 {
-    *r = (struct reading){.node = n, .next = from};
+    *r = (struct reading){.node = n, .from = from, .next = from};
     for (int i = 0; i < KEYS; i++) {
         r->newest[i] = -1;
     }

@@ -115,6 +115,7 @@ static void build_fetch(struct leader_batch *batch, bool tails,
     int32_t share = FETCH_BYTES / batch->n;
     fetch_request_init(in);
     in->max_bytes = FETCH_BYTES;
+    in->include_roll_markers = true;
     in->isolation_level = tails ? 0 : 1;
     in->n_topics = batch->n;
     in->topics =

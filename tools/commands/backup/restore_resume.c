@@ -66,6 +66,7 @@ static void send_fetch(void *arg, struct leader_batch *batch)
     const struct exchange x = {API_FETCH, FETCH_VERSION, &in, &out};
     fetch_request_init(&in);
     in.max_bytes = FETCH_BYTES;
+    in.include_roll_markers = true;
     in.topics = &topic;
     in.n_topics = 1;
     if (!brokers_call(brokers, batch->leader, &x) ||

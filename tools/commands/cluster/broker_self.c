@@ -19,6 +19,11 @@ struct self {
      * read its clock at an unknown time during the request. */
     int64_t least_offset_ms, most_offset_ms;
     char not_ready[512]; /* the reason, or "" if the broker is ready */
+    struct {
+        int64_t age_ms, deadline_ms;
+        char reason[256];
+        bool needs_finalization;
+    } erasure;
 };
 
 enum outcome {
@@ -53,6 +58,13 @@ static enum outcome send_request(const struct cli *cli, const char *address,
     if (out.not_ready_reason.n > 0) {
         snprintf(self->not_ready, sizeof self->not_ready, "%.*s",
                  (int)out.not_ready_reason.n, out.not_ready_reason.p);
+    }
+    self->erasure.age_ms = out.erasure_age_ms;
+    self->erasure.deadline_ms = out.erasure_deadline_ms;
+    self->erasure.needs_finalization = out.erasure_needs_finalization;
+    if (out.erasure_delay_reason.n > 0) {
+        snprintf(self->erasure.reason, sizeof self->erasure.reason, "%.*s",
+                 (int)out.erasure_delay_reason.n, out.erasure_delay_reason.p);
     }
     return SELF_DESCRIBED;
 }
@@ -99,7 +111,28 @@ static int timeout_ms_of(const struct health_check *check)
     return check->timeout_ms < REQUEST_MS ? check->timeout_ms : REQUEST_MS;
 }
 
-void broker_self_check_ready(const struct health_check *check)
+static void check_erasure(const struct health_check *check,
+                          const struct self *self)
+{
+    if (self->erasure.age_ms > self->erasure.deadline_ms) {
+        health_warn(check,
+                    "Erasure is late on broker %d: deleted data has been kept "
+                    "for %lld s, and the deadline is %lld s, because %s. The "
+                    "broker's log names the partitions.",
+                    (int)self->node, (long long)self->erasure.age_ms / 1000,
+                    (long long)self->erasure.deadline_ms / 1000,
+                    self->erasure.reason);
+    }
+    if (self->erasure.needs_finalization) {
+        health_warn(check,
+                    "Broker %d cannot erase or compact the records of idle "
+                    "partitions until the upgrade is finalized, and may miss "
+                    "the erasure deadline. Run `flotilla cluster finalize`.",
+                    (int)self->node);
+    }
+}
+
+static void check_brokers(const struct health_check *check, bool with_erasure)
 {
     for (int i = 0; i < check->metadata->broker_cnt; i++) {
         const struct rd_kafka_metadata_broker *b = &check->metadata->brokers[i];
@@ -119,7 +152,20 @@ void broker_self_check_ready(const struct health_check *check)
                         "broker yet (%s).",
                         (int)self.node, self.not_ready);
         }
+        if (outcome == SELF_DESCRIBED && with_erasure) {
+            check_erasure(check, &self);
+        }
     }
+}
+
+void broker_self_check_ready(const struct health_check *check)
+{
+    check_brokers(check, false);
+}
+
+void broker_self_check_state(const struct health_check *check)
+{
+    check_brokers(check, true);
 }
 
 void broker_self_check_clocks(const struct health_check *check)

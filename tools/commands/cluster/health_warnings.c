@@ -24,7 +24,7 @@ static void tier_check_health(const struct health_check *check)
 
 static const health_check_fn checks[] = {
     controllers_check_health,  seeds_check_health,
-    broker_self_check_clocks,  broker_self_check_ready,
+    broker_self_check_clocks,  broker_self_check_state,
     two_replicas_check_health, tier_check_health,
 };
 

@@ -164,8 +164,9 @@ static void boot(struct env *env, void *arg)
     if (w.status != ERR_OK) {
         return;
     }
-    if (w.large) {
-        raft_host_set_level(w.host, LEVEL_WRITE_ONCE);
+    if (w.large || w.erase_ms > 0) {
+        raft_host_set_level(
+            w.host, w.erase_ms > 0 ? LEVEL_ROLL_ENTRIES : LEVEL_WRITE_ONCE);
     }
     struct partition_shard_options shard = {
         .env = env,
@@ -651,20 +652,26 @@ static void run_recycled(uint64_t seed)
     world_free();
 }
 
-/* Trims a closed segment, and waits until it and the WAL have been erased. */
-static void run_trimmed(uint64_t seed)
+/* Trims a closed or the active segment, and waits until it and the WAL have
+ * been erased. */
+static void trim_and_erase(uint64_t seed, bool active, bool large)
 {
     struct part *part = &w.parts[0];
-    world_make(seed, false);
+    world_make(seed, large);
     w.erase_ms = 100;
     sim_node_start(w.node, boot, NULL);
     check_all();
-    while (segments_closed_count(&part->p->segments) < 2) {
+    const struct log_state *flushed = flush_state(&part->p->flush);
+    while (segments_closed_count(&part->p->segments) < 2 ||
+           (active && flushed->next.v < flushed->base.v + 2)) {
         send(0);
-        sim_run_for(w.sim, 5 * SIM_MS);
+        sim_run_for(w.sim, (active ? 60 : 5) * SIM_MS);
     }
-    int64_t end = segments_closed(&part->p->segments)[0].end.v;
-    part->start_asked = 1 + (int64_t)prng_below(&w.prng, (uint64_t)end - 1);
+    struct segment s = partition_segment_at(
+        part->p, active ? segments_closed_count(&part->p->segments) : 0);
+    part->start_asked =
+        s.base.v + 1 +
+        (int64_t)prng_below(&w.prng, (uint64_t)(s.end.v - s.base.v) - 1);
     part->deletion = (struct partition_delete_records){
         .before = {part->start_asked}, .cb = deleted, .arg = part};
     sim_node_call(w.node, 0, call_delete_records, part);
@@ -674,10 +681,23 @@ static void run_trimmed(uint64_t seed)
     for (int i = 0; i < 4; i++) {
         sim_run_for(w.sim, 100 * SIM_MS);
         note_promises(part);
+        while (active && part->p->roll.last.v == 0) {
+            sim_run_for(w.sim, SIM_MS);
+        }
         send(0);
     }
     ck_assert_uint_ne(segments_closed(&part->p->segments)[0].compaction, 0);
     world_free();
+}
+
+static void run_trimmed(uint64_t seed)
+{
+    trim_and_erase(seed, false, false);
+}
+
+static void run_rolled(uint64_t seed)
+{
+    trim_and_erase(seed, true, seed % 2 == 0);
 }
 
 static void judge(void)
@@ -714,5 +734,7 @@ const struct crash_load crash_load_recycled = {"recycled", run_recycled, judge,
                                                promised};
 const struct crash_load crash_load_trimmed = {"trimmed", run_trimmed, judge,
                                               promised};
+const struct crash_load crash_load_rolled = {"rolled", run_rolled, judge,
+                                             promised};
 
 #endif

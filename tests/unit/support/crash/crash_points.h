@@ -44,5 +44,6 @@ extern const struct crash_load crash_load_apart;    /* with large batches */
 extern const struct crash_load crash_load_recycled; /* reusing segment files */
 extern const struct crash_load crash_load_erased;   /* erasing WAL files */
 extern const struct crash_load crash_load_trimmed;  /* erasing in segments */
+extern const struct crash_load crash_load_rolled;   /* and in the active one */
 
 #endif
