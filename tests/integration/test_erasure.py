@@ -5,8 +5,9 @@ import signal
 from pathlib import Path
 
 import pytest
-from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka import OFFSET_BEGINNING, Consumer, Producer, TopicPartition
 from harness import comes_to
+from late_erasure import hold_back_compaction
 from launcher import Cluster
 
 SETTINGS = [
@@ -44,7 +45,7 @@ def read_committed(broker, topic):
     """Returns the values, and the consumer's position after them."""
     settings = {"bootstrap.servers": broker.bootstrap, "group.id": "reader"}
     consumer = Consumer(settings | {"enable.partition.eof": True, "auto.offset.reset": "earliest"})
-    consumer.assign([TopicPartition(topic, 0)])
+    consumer.assign([TopicPartition(topic, 0, OFFSET_BEGINNING)])
     values = []
     while not (message := consumer.poll(60)).error():
         values.append(message.value() and message.value().decode())
@@ -90,6 +91,19 @@ def test_key_and_value_of_an_idle_compacted_topic(broker):
     assert producer.flush(60) == 0
     wait_until_erased(broker, "private-")
     assert read_committed(broker, "users") == (["kept", "later"], 4)
+
+
+def test_health_warns_while_erasure_is_late(broker):
+    def warnings():
+        """`ask` requires the exit status 0."""
+        return [text for text in broker.ask("cluster health")["warnings"] if "Erasure" in text]
+
+    producer = hold_back_compaction(broker.bootstrap, broker.call)
+    comes_to(warnings, lambda found: "deadline is 3 s, because an open transaction" in str(found))
+    assert "held-0: erasure is late" in broker.log(1)
+    producer.commit_transaction(60)
+    wait_until_erased(broker, "superseded-value")
+    comes_to(warnings, lambda found: not found)
 
 
 def test_deleted_topic_after_a_change_of_the_shard_count(broker):

@@ -109,6 +109,7 @@ class Metrics(Monitoring):
                 check("recycled segments", self.recycling)
                 check("the compaction backlog", self.compaction)
                 check("a timestamp in the future", self.future_timestamp)
+                check("the age of data that is due for erasure", self.erasure)
                 check("kept files", self.kept)
                 check("failed logins and an offline directory", self.failures)
                 check("no metric is left out", self.complete)
@@ -382,10 +383,10 @@ class Metrics(Monitoring):
         self.tool("topic", "create", "dlq.jobs", "--config", dlq + "group.enable=true")
         self.agree(node, lambda: {series("finished_total", "dead_letter"): 3})
 
-    def transaction(self):
+    @contextlib.contextmanager
+    def open_transaction(self):
+        """Yields a time before its first record."""
         name = delayed_end.NAME
-        series = ("flotilla_topic_open_transaction_seconds", name)
-        self.create(name, [1, 2, 3])
         with contextlib.closing(delayed_end.Client(self.cluster)) as c:
             c.ask("find_coordinator", 3, {"key": name, "key_type": 1})
             me = {"transactional_id": name}
@@ -393,9 +394,15 @@ class Metrics(Monitoring):
             me.update(producer_id=given["producer_id"], producer_epoch=given["producer_epoch"])
             before = time.monotonic()
             c.write(me, 0)
-            self.agree(1, lambda: {series: (1, time.monotonic() - before)})
+            yield before
             c.ask("end_txn", 3, {**me, "committed": True})
-            self.agree(1, lambda: {series: 0})
+
+    def transaction(self):
+        series = ("flotilla_topic_open_transaction_seconds", delayed_end.NAME)
+        self.create(delayed_end.NAME, [1, 2, 3])
+        with self.open_transaction() as before:
+            self.agree(1, lambda: {series: (1, time.monotonic() - before)})
+        self.agree(1, lambda: {series: 0})
 
     def backup(self):
         name, begun = "flotilla_backup_timestamp_seconds", int(time.time())
@@ -560,6 +567,20 @@ class Metrics(Monitoring):
         self.agree(2, lambda: {series: (when - time.time() - 60, when - time.time() + 60)})
         self.tool("topic", "trim", "ahead", "--before", "end", "--yes")
         self.agree(2, lambda: {series: 0})
+
+    def erasure(self):
+        age, deadline = "flotilla_erasure_age_seconds", "flotilla_erasure_deadline_seconds"
+        self.agree(2, lambda: {deadline: 900})
+        self.restart(2, "log.erase.interval.ms=1000", "log.retention.check.interval.ms=100")
+        with self.open_transaction():  # it holds back the compaction
+            self.tool("config", "set", "-t", delayed_end.NAME, "cleanup.policy=compact",
+                      "max.compaction.lag.ms=1")  # fmt: skip
+            due = time.monotonic()
+            comes_to(lambda: self.metrics(2)[(age,)], lambda seconds: seconds > 8)
+            since = time.monotonic() - due
+            self.agree(2, lambda: {deadline: 3, age: (since - 3, since + 3)})
+        self.agree(2, lambda: {age: (0, 3)})
+        self.restart(2)
 
     def kept(self):
         path = self.cluster.path(2, "data/wal-topic-0.00000000.saved")

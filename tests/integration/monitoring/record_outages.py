@@ -25,6 +25,7 @@ import recordings
 from alert_rules import shipped_rules
 from folder_bucket import FolderBucket
 from harness import capture, comes_to, http_get, run
+from late_erasure import hold_back_compaction
 from link_clusters import Link, Site, numbered
 from members import Members
 from preloaded_faults import Faults
@@ -334,6 +335,14 @@ def test_no_compaction(r):
     for _ in range(12):
         cluster.call("produce t -k key", stdin=(b"x" * 500_000 + b"\n") * 200)
     r.outage("CompactionBehind", r"compaction_backlog_bytes\S* 1\.[1-9]\d*e\+09")
+
+
+def test_late_erasure(r):
+    cluster = r.start(1, "log.erase.interval.ms=1000", "log.retention.check.interval.ms=100")
+    r.healthy("erasure_deadline_seconds")
+    producer = hold_back_compaction(cluster.bootstrap, cluster.call)
+    r.outage("ErasureLate", r"erasure_age_seconds\S* [5-9]|erasure_age_seconds\S* [1-9]\d")
+    producer.abort_transaction(60)
 
 
 def test_future_timestamp(r):

@@ -146,6 +146,14 @@ groups:
     annotations:
       summary: '{{ $labels.instance }} has {{ $value | humanize1024 }}B of {{ $labels.topic }} to compact'
       description: 'Compaction is disabled, fails or cannot keep up, so the topic grows. Check log.cleaner.enable, free disk space and the broker''s log.'
+  - alert: FlotillaErasureLate
+    expr: 'flotilla_erasure_age_seconds > flotilla_erasure_deadline_seconds'
+    for: 1m
+    labels:
+      severity: warning
+    annotations:
+      summary: '{{ $labels.instance }} has kept deleted data for {{ $value | humanizeDuration }}'
+      description: 'The erasure deadline has passed. `flotilla cluster health` gives the reason, and the broker''s log names the partitions.'
   - alert: FlotillaFutureTimestamp
     expr: 'max by (topic) (flotilla_topic_timestamp_ahead_seconds) > 3600'
     for: 5m
