@@ -170,6 +170,7 @@ static void add(struct whole_result *sum, const struct whole_result *r)
     sum->checked += r->checked;
     sum->compacted += r->compacted;
     sum->passes += r->passes;
+    sum->erased += r->erased;
     if (r->broker_bytes_max > sum->broker_bytes_max)
         sum->broker_bytes_max = r->broker_bytes_max;
 }
@@ -182,7 +183,7 @@ static void print_whole(const struct whole_result *r)
         "%llu commits, %llu rebalances, %llu admin changes, %llu moves, "
         "%llu drained, %llu wiped, %llu transactions, %llu rotten bytes, "
         "%llu everywhere, "
-        "%llu judged, %llu compacted, %llu passes, "
+        "%llu judged, %llu compacted, %llu passes, %llu erased, "
         "%llu joined, %llu removed, %llu forced, %llu restored, %llu cloned, "
         "%llu deliveries, %llu dead letters, %llu KiB at most in a broker\n",
         (unsigned long long)r->events, (double)r->sim_ns / 3.6e12,
@@ -194,7 +195,7 @@ static void print_whole(const struct whole_result *r)
         (unsigned long long)r->drained, (unsigned long long)r->wiped,
         (unsigned long long)r->transactions, (unsigned long long)r->rot,
         (unsigned long long)r->everywhere, (unsigned long long)r->checked,
-        (unsigned long long)r->compacted, (unsigned long long)r->passes,
+        (unsigned long long)r->compacted, (unsigned long long)r->passes, (unsigned long long)r->erased,
         (unsigned long long)r->joined, (unsigned long long)r->removed,
         (unsigned long long)r->forced, (unsigned long long)r->restored,
         (unsigned long long)r->cloned, (unsigned long long)r->deliveries,

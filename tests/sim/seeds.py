@@ -26,7 +26,7 @@ NAMES = ("events", "hours", "acknowledged", "read", "faults", "restarts",
          "elections", "requests", "commits", "rebalances", "admin",
          "moves", "drained", "wiped", "transactions", "rotten", "compacted", "passes",
          "joined", "removed", "forced", "restored", "cloned", "deliveries", "dead",
-         "objects", "pages", "remote", "deleted", "copies")
+         "objects", "pages", "remote", "deleted", "copies", "erased")
 
 
 def listed(form):

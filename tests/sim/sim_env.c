@@ -90,9 +90,21 @@ static void on_log(void *arg, enum log_level level, const char *component,
                    const char *line)
 {
     static const char *const names[] = {"debug", "info", "WARN", "ERROR"};
+    struct sim *sim = arg;
     char text[LIMIT_LOG_LINE + 64];
     snprintf(text, sizeof text, "%s %s: %s", names[level], component, line);
-    trace_add(arg, text);
+    trace_add(sim, text);
+    if (sim->on_log != NULL && sim->current != NULL) {
+        sim->on_log(sim->on_log_arg, sim->current->node, text);
+    }
+}
+
+void sim_on_log(struct sim *sim,
+                void (*cb)(void *arg, struct sim_node *node, const char *line),
+                void *arg)
+{
+    sim->on_log = cb;
+    sim->on_log_arg = arg;
 }
 
 void sim_note(struct sim *sim, const char *format, ...)

@@ -58,6 +58,10 @@ void sim_run_for(struct sim *sim, uint64_t duration_ns);
  * the node may be gone. For checks: it must change nothing. */
 void sim_on_event(struct sim *sim, void (*cb)(void *arg, struct sim_node *node),
                   void *arg);
+/* Calls `cb` for each line that a node logs. For checks, like sim_on_event. */
+void sim_on_log(struct sim *sim,
+                void (*cb)(void *arg, struct sim_node *node, const char *line),
+                void *arg);
 /* Runs until `cond` holds (asked after each event): true; or the duration is
  * over: false. */
 bool sim_run_while_not(struct sim *sim, bool (*cond)(void *arg), void *arg,

@@ -120,6 +120,8 @@ struct sim {
     void *on_fatal_arg;
     void (*on_event)(void *arg, struct sim_node *node);
     void *on_event_arg;
+    void (*on_log)(void *arg, struct sim_node *node, const char *line);
+    void *on_log_arg;
     char *trace[SIM_TRACE_LINES];
     uint64_t n_trace;
     bool verbose;

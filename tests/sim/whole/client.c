@@ -13,6 +13,7 @@
 #include "schema/api_versions.h"
 #include "schema/header.h"
 #include "schema/metadata.h"
+#include "tests/sim/whole/background/background.h"
 #include "tests/sim/whole/impl.h"
 
 /* The bytes of a request, until the stream is done with them. */
@@ -319,6 +320,7 @@ void client_ask(struct client *c, int broker, int16_t api_key,
         .conn = conn,
     };
     encode(p, codec_api_find(api_key), c, request);
+    client_offsets_sent(c->world, api_key, request);
     *conn->last = p;
     conn->last = &p->next;
     c->n_pending++;

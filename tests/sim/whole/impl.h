@@ -31,6 +31,7 @@
 #define KEY_READERS_MAX 2
 #define KEYS_MAX 120
 #define API_KEYS 128
+#define ERASE_INTERVAL_MS 20000 /* log.erase.interval.ms */
 
 enum fault_kind {
     FAULT_CRASH,      /* one broker: kill or power loss */
@@ -90,6 +91,8 @@ struct plan {
     bool spread;  /* brokers have two data directories */
     bool upkeep;  /* the cluster moves replicas by itself */
     bool gateway; /* brokers have a gateway listener */
+    bool erases;  /* a client deletes records, and retention is fast */
+    uint64_t delete_grace_ms;
     int n_transactors;
     int n_id_partitions; /* of __transaction_state */
     bool txn_compacted;  /* the topic that transactions write to */
@@ -655,6 +658,9 @@ struct world {
     struct mover *mover;     /* NULL: none */
     struct drainer *drainer; /* the same */
     struct wiper *wiper;     /* the same */
+    struct eraser *eraser;   /* the same */
+    struct client_offsets *client_offsets;
+    struct deleted_values *deleted_values;
     struct copies copies;
     struct corruption corruption;
     struct transactor *transactors[TRANSACTORS_MAX];

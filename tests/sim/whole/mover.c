@@ -5,6 +5,7 @@
 
 #include "jepsen/support/random.h"
 #include "schema/alter_partition_reassignments.h"
+#include "tests/sim/whole/background/background.h"
 #include "tests/sim/whole/impl.h"
 
 #define MOVE_MS 5000
@@ -13,7 +14,7 @@ struct mover {
     struct client client;
     struct env_timer timer;
     bool asked;
-    int topic; /* the topic of the last move */
+    char topic[16]; /* of the last move */
     int32_t partition;
     bool same; /* move the same partition again soon */
 };
@@ -81,20 +82,30 @@ static int draw_nodes(struct mover *m, int32_t out[BROKERS_MAX])
     return n;
 }
 
+static void draw_partition(struct mover *m)
+{
+    const struct plan *p = &m->client.world->plan;
+    struct prng *rng = &m->client.prng;
+    if (p->erases && prng_chance(rng, 1, 2)) {
+        eraser_draw_partition(rng, m->topic, &m->partition);
+        return;
+    }
+    int topic = (int)prng_below(rng, (uint64_t)p->n_topics);
+    topic_name(topic, m->topic);
+    m->partition = (int32_t)prng_below(rng, (uint64_t)p->n_partitions[topic]);
+}
+
 static void tick(struct env_timer *timer)
 {
     struct mover *m = timer->arg;
     struct world *w = m->client.world;
     struct prng *rng = &m->client.prng;
     int32_t nodes[BROKERS_MAX];
-    char name[16];
     if (w->phase != PHASE_CHAOS) {
         return;
     }
-    if (!m->same) {
-        m->topic = (int)prng_below(rng, (uint64_t)w->plan.n_topics);
-        m->partition =
-            (int32_t)prng_below(rng, (uint64_t)w->plan.n_partitions[m->topic]);
+    if (!m->same || m->topic[0] == '\0') {
+        draw_partition(m);
     }
     struct alter_partition_reassignments_request q;
     struct alter_partition_reassignments_request_partition p = {
@@ -105,9 +116,8 @@ static void tick(struct env_timer *timer)
         p.replicas = NULL; /* cancels the reassignment */
         p.n_replicas = -1;
     }
-    topic_name(m->topic, name);
     struct alter_partition_reassignments_request_topic t = {
-        .name = wire_str_of(name), .partitions = &p, .n_partitions = 1};
+        .name = wire_str_of(m->topic), .partitions = &p, .n_partitions = 1};
     alter_partition_reassignments_request_init(&q);
     q.timeout_ms = MOVE_MS;
     q.topics = &t;

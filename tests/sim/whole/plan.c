@@ -37,7 +37,7 @@ static void draw_properties(struct plan *p, struct prng *rng)
     add(p, "wal.apart.bytes", 8192);
     add(p, "log.segment.recycle.min.bytes", 0);
     add(p, "log.segment.recycle.ms", 20000);
-    add(p, "log.erase.interval.ms", 20000);
+    add(p, "log.erase.interval.ms", ERASE_INTERVAL_MS);
     uint64_t buffer = ONE_OF(rng, 4, 8, 16) << 20;
     add(p, "log.buffer.bytes", buffer);
     p->memory_max = p->n_shards * (buffer + (48 << 20));
@@ -278,7 +278,20 @@ static void draw_delete_grace(struct plan *p, uint64_t seed)
     struct prng rng;
     prng_seed(&rng, seed * 8191 + 71);
     if (prng_chance(&rng, 1, 3) && (p->faults >> FAULT_CLOCK & 1) == 0) {
-        add(p, "topic.delete.grace.ms", ONE_OF(&rng, 500, 5000, 20000));
+        p->delete_grace_ms = ONE_OF(&rng, 500, 5000, 20000);
+        add(p, "topic.delete.grace.ms", p->delete_grace_ms);
+    }
+}
+
+/* Two seeds in three have the eraser. In half of those, retention checks as
+ * often as the scrub begins a segment. */
+static void draw_eraser(struct plan *p, uint64_t seed)
+{
+    struct prng rng;
+    prng_seed(&rng, seed * 8221 + 83);
+    p->erases = prng_chance(&rng, 2, 3);
+    if (p->erases && prng_chance(&rng, 1, 2)) {
+        add(p, "log.retention.check.interval.ms", 250);
     }
 }
 
@@ -460,6 +473,9 @@ void plan_make(struct plan *p, const struct whole_options *o)
     if (!o->no_transactions) {
         draw_transactions(p, o->seed);
     }
+    if (!o->no_admins) {
+        draw_eraser(p, o->seed);
+    }
     if (o->corrupt) {
         make_corrupt(p, o->seed);
     }
@@ -526,6 +542,9 @@ void plan_print(const struct plan *p)
         printf(" %dx%d", p->n_partitions[i], p->replication[i]);
     }
     keyed_print(&p->keyed);
+    if (p->erases) {
+        printf(", an eraser");
+    }
     if (p->compaction_bytes > 0) {
         printf(", a key map of %u B", p->compaction_bytes);
     }

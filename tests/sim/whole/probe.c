@@ -14,6 +14,7 @@
 #include "partition/partition_impl.h"
 #include "raft/group/group_impl.h"
 #include "tests/sim/seen_log.h"
+#include "tests/sim/whole/background/background.h"
 #include "tests/sim/whole/impl.h"
 
 #define SHARDS_MAX 4
@@ -106,7 +107,8 @@ static void fail(struct probe *p, const struct seen_group *g, int b,
 {
     char text[512], id[UUID_TEXT_SIZE];
     va_list args;
-    if (admins_delete(p->world, &g->id.topic)) {
+    if (admins_delete(p->world, &g->id.topic) ||
+        eraser_deletes(p->world, &g->id.topic)) {
         return;
     }
     va_start(args, format);
@@ -345,6 +347,17 @@ static void note_members(struct seen_group *g, const struct group *group)
     }
 }
 
+/* The entry is committed, and no other replica has shown that before. */
+static void check_batch(struct probe *p, const struct seen_group *g,
+                        const struct group *group, const struct group_entry *e)
+{
+    if (e->type == ENTRY_DATA && group->sm != NULL &&
+        !partition_id_equal(&g->id, &GROUP_METADATA)) {
+        client_offsets_committed(p->world, group->sm, e);
+        deleted_values_committed(p->world, group->sm, e);
+    }
+}
+
 static void check_commit(struct probe *p, struct seen_group *g, int b,
                          const struct group *group, struct seen_replica *s,
                          uint64_t commit)
@@ -358,6 +371,7 @@ static void check_commit(struct probe *p, struct seen_group *g, int b,
         group_grow(g, i);
         if (g->entries[i].term == 0) {
             g->entries[i] = now;
+            check_batch(p, g, group, &e);
         } else if (g->entries[i].term != now.term ||
                    g->entries[i].print != now.print) {
             fail(p, g, b,

@@ -48,6 +48,7 @@ struct whole_result {
     uint64_t rot;        /* bytes that came back wrong from a disk */
     uint64_t checked;    /* operations in the histories */
     uint64_t compacted;  /* records that compaction was seen to take out */
+    uint64_t erased;     /* deleted values that were searched for */
     uint64_t passes;     /* readings of compacted partitions, to their ends */
     uint64_t broker_bytes_max; /* memory of one broker, the most at any time */
 };

@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "schema/create_topics.h"
+#include "tests/sim/whole/background/background.h"
 #include "tests/sim/whole/impl.h"
 #include "tests/sim/whole/queue/queue.h"
 #include "tests/sim/whole/tier/tier.h"
@@ -20,7 +21,7 @@ int actors(const struct world *w)
     return w->n_producers + w->n_consumers + w->n_members + w->n_admins +
            w->n_key_readers + w->n_transactors + (w->txn_reader != NULL) +
            (w->mover != NULL) + (w->drainer != NULL) + (w->wiper != NULL) +
-           queue_actors(w);
+           (w->eraser != NULL) + queue_actors(w);
 }
 
 struct sim_node *actor_node(const struct world *w, int n)
@@ -55,6 +56,9 @@ struct sim_node *actor_node(const struct world *w, int n)
     n -= w->n_transactors;
     if (w->txn_reader != NULL && n-- == 0) {
         return txn_reader_node(w->txn_reader);
+    }
+    if (w->eraser != NULL && n-- == 0) {
+        return eraser_node(w->eraser);
     }
     if (w->wiper != NULL && n-- == 0) {
         return wiper_node(w->wiper);
@@ -227,7 +231,7 @@ static bool all_done(void *arg)
             return false;
         }
     }
-    return transactions_done(w) && queue_done(w) &&
+    return transactions_done(w) && queue_done(w) && eraser_done(w) &&
            (w->drainer == NULL || drainer_done(w->drainer)) &&
            (w->wiper == NULL || wiper_done(w->wiper)) &&
            (w->mover == NULL || mover_done(w->mover, why, sizeof why)) &&
@@ -289,6 +293,9 @@ static void explain(struct world *w)
     }
     if (w->drainer != NULL && !drainer_done(w->drainer)) {
         fprintf(stderr, "a broker is still drained\n");
+    }
+    if (!eraser_done(w)) {
+        fprintf(stderr, "the eraser has not deleted its topic\n");
     }
     if (w->wiper != NULL && !wiper_done(w->wiper)) {
         fprintf(stderr, "a lost disk is still missed\n");
@@ -368,6 +375,12 @@ static void begin(struct world *w)
     if (!run_until(w, topics_made, CREATE_NS)) {
         sim_fail(w->sim, "topics were not made");
     }
+    if (w->plan.erases) {
+        eraser_add(w);
+    }
+    if (!run_until(w, eraser_ready, CREATE_NS)) {
+        sim_fail(w->sim, "the eraser's topics were not created");
+    }
     begin_queue(w);
     for (int i = 0; i < w->plan.n_idempotent + w->plan.n_plain; i++) {
         producer_add(
@@ -413,6 +426,7 @@ static void finish(struct world *w)
         sim_fail(w->sim, "not at rest %llu s after the last fault",
                  (unsigned long long)(LIVENESS_NS / SIM_S));
     }
+    deleted_values_finish(w);
     w->finale = true;
     for (int i = 0; i < w->n_admins; i++) {
         admin_finale(w->admins[i]);
@@ -470,6 +484,9 @@ static void world_free(struct world *w)
     if (w->wiper != NULL) {
         wiper_free(w->wiper);
     }
+    eraser_free(w);
+    client_offsets_free(w);
+    deleted_values_free(w);
     queue_free(w);
     tier_world_free(w);
     keys_free(w);
@@ -484,6 +501,7 @@ static void on_event(void *arg, struct sim_node *node)
     if (copies_event(arg, node)) {
         probe_event(arg, node);
         clocks_event(arg, node);
+        false_corruption_event(arg, node);
     }
     nemesis_ambush(arg, node);
     corruption_event(arg);
@@ -506,6 +524,9 @@ struct whole_result whole_run(const struct whole_options *options)
     sim_net_delay(w->sim, NULL, NULL, 50 * SIM_US, w->plan.delay_ns);
     w->probe = probe_new(w);
     sim_on_event(w->sim, on_event, w);
+    client_offsets_new(w);
+    deleted_values_new(w);
+    false_corruption_start(w);
     tier_world_new(w);
     begin(w);
     w->phase = PHASE_CHAOS;

@@ -1,0 +1,51 @@
+/* A broker whose disk returns what was written neither counts nor logs
+ * corruption, whatever else happens to it. */
+#include <string.h>
+
+#include "broker/shard/shard.h"
+#include "partition/partition_impl.h"
+#include "tests/sim/whole/background/background.h"
+
+/* Returns NULL for other nodes, and for a broker that may find corruption. */
+static const struct whole_broker *healthy_broker(const struct world *w,
+                                                 const struct sim_node *node)
+{
+    for (int i = 0; i < w->plan.n_brokers; i++) {
+        const struct whole_broker *b = &w->brokers[i];
+        if (b->node == node) {
+            return nemesis_rots(w, i) ? NULL : b;
+        }
+    }
+    return NULL;
+}
+
+static void on_log(void *arg, struct sim_node *node, const char *line)
+{
+    const struct world *w = arg;
+    const struct whole_broker *b = healthy_broker(w, node);
+    if (b != NULL && strcasestr(line, "corrupt") != NULL) {
+        sim_fail(w->sim, "b%d logs corruption that does not exist: %s", b->at,
+                 line);
+    }
+}
+
+void false_corruption_start(struct world *w)
+{
+    sim_on_log(w->sim, on_log, w);
+}
+
+void false_corruption_event(struct world *w, struct sim_node *node)
+{
+    const struct whole_broker *b = healthy_broker(w, node);
+    if (b == NULL || b->broker == NULL || !sim_node_up(node)) {
+        return;
+    }
+    for (unsigned k = 0; k < broker_n_shards(b->broker); k++) {
+        const struct broker_shard *s = broker_shard(b->broker, k);
+        if (s != NULL && s->partitions_of != NULL &&
+            s->partitions_of->scrub.n_found > 0) {
+            sim_fail(w->sim, "b%d counts corruption that does not exist",
+                     b->at);
+        }
+    }
+}
