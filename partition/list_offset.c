@@ -393,8 +393,9 @@ static void probe_done(struct env_work *work)
 {
     struct partition_list_offset *req = work->arg;
     struct offset_search *s = req->search;
-    bool dropped = s->status == ERR_NOT_FOUND;
-    partition_view_give(req->partition, &s->view);
+    s->status = partition_view_end(req->partition, &s->view, s->status);
+    /* The store also has the offsets that local retention has just removed. */
+    bool dropped = s->status == ERR_NOT_FOUND || s->status == ERR_CANCELED;
     if (dropped) {
         s->gap_end.v = s->from.v + 1;
     }
@@ -476,10 +477,9 @@ static void search_done(struct env_work *work)
         tier_block_unpin(s->tiered);
         s->tiered = NULL;
     } else if (s->in_file) {
-        partition_view_give(p, &s->view);
-        if (s->status != ERR_OK && s->from.v < search_local_start(req).v) {
-            /* Retention may have removed the segment, so search again. */
-            s->status = ERR_NOT_FOUND;
+        s->status = partition_view_end(p, &s->view, s->status);
+        if (s->status == ERR_CANCELED) {
+            s->status = ERR_NOT_FOUND; /* the same offsets are searched again */
             s->upto = s->from;
         }
     } else if (s->chunk != NULL) {

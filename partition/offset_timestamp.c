@@ -54,14 +54,16 @@ static void lookup_done(struct env_work *work)
     struct partition_timestamp *req = work->arg;
     struct partition *p = req->partition;
     kafka_offset end = req->view->segment.end;
-    partition_view_give(p, req->view);
+    req->status = partition_view_end(p, req->view, req->status);
     mem_free(req->view);
     req->view = NULL;
     /* Continue in the next segment if the rest of this segment was compacted
-     * away, or has only transaction markers. */
-    if (req->status == ERR_NOT_FOUND &&
-        (end.v > req->from.v || req->is_marker)) {
-        req->from = end.v > p->log.start.v ? end : p->log.start;
+     * away, or has only transaction markers. Repeat a canceled read. */
+    bool repeats = req->status == ERR_CANCELED;
+    if (repeats || (req->status == ERR_NOT_FOUND &&
+                    (end.v > req->from.v || req->is_marker))) {
+        kafka_offset from = repeats ? req->from : end;
+        req->from = from.v > p->log.start.v ? from : p->log.start;
         if (!lookup(req)) {
             lookup_file(req);
             return;

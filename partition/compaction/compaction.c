@@ -510,8 +510,6 @@ static bool read_step(struct compaction *k)
 static void copy_begin(struct compaction *k)
 {
     ASSERT(!k->output_waits && k->at <= k->n_inputs);
-    /* The switch will retire segments, and the list has one set of those. */
-    ASSERT(files_holders(&k->partition->files, JOB_RETIRE) == 0);
     k->phase = COPY;
     k->first = k->at;
     k->c.slot = 0;
@@ -949,14 +947,12 @@ static void work_done(struct env_work *work)
     struct partition *p = k->partition;
     ASSERT(k->working && p->compaction.run == k);
     k->working = false;
-    partition_view_give(p, &k->c.view);
+    k->status = partition_view_end(p, &k->c.view, k->status);
     if (k->phase == SWITCH || k->phase == MARK) {
         files_release(p, JOB_COMPACTION_SWITCH);
         segments_written(p, k->status);
     }
-    if (k->status == ERR_CORRUPT && segments_listed_at(p, &k->inputs[k->at]) ==
-                                        segments_closed_count(&p->segments)) {
-        k->status = ERR_OK; /* it was removed, not damaged */
+    if (k->status == ERR_CANCELED) {
         give_up(k, ERR_OK);
     } else if (k->status != ERR_OK) {
         give_up(k, k->status);

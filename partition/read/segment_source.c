@@ -75,10 +75,49 @@ static void job_run_empty(struct env_work *work)
     job->fetch.bad.v = -1;
 }
 
+static void read_segment(struct source_read *r);
+
+static bool is_in_segments(const struct partition *p, kafka_offset offset)
+{
+    return !partition_is_closed(p) && partition_segment_count(p) > 0 &&
+           offset.v >= partition_segment_at(p, 0).base.v &&
+           offset.v < flush_state(&p->flush)->next.v;
+}
+
+/* The segment left the log during the read. If others have replaced it, they
+ * are read instead. Otherwise the result is empty. */
+static void job_canceled(struct segment_job *job)
+{
+    struct source_read *r = job->read;
+    struct partition *p = r->partition;
+    mem_free(job->fetch.memory);
+    read_buffers_release(p->shard, job->fetch.buffer, true);
+    mem_free(job);
+    if (is_in_segments(p, r->offset)) {
+        read_segment(r);
+        return;
+    }
+    r->status = ERR_OK;
+    r->memory = r->data = NULL;
+    r->size = 0;
+    r->end = r->offset;
+    r->bad.v = -1;
+    r->reusable = r->skips_dropped = r->transactions = false;
+    r->done(r);
+}
+
 static void job_done(struct env_work *work)
 {
     struct segment_job *job = work->arg;
     struct source_read *r = job->read;
+    /* A read that ends before a corrupt batch still succeeds. */
+    bool cut_short = r->status == ERR_OK && job->fetch.bad.v >= 0;
+    if (partition_view_end(r->partition, &job->view,
+                           cut_short ? ERR_CORRUPT : r->status) ==
+        ERR_CANCELED) {
+        job_canceled(job);
+        return;
+    }
     read_wait_count(r->partition, job->fetch.device_bytes);
     r->memory = job->fetch.memory;
     r->reusable = job->fetch.reusable;
@@ -92,7 +131,6 @@ static void job_done(struct env_work *work)
             r->partition, r->offset,
             r->size > 0 ? (kafka_offset){get_i64(r->data)} : r->end);
     }
-    partition_view_give(r->partition, &job->view);
     page_cache_note_read(r->partition, r->offset, r->end, &job->fetch);
     mem_free(job);
     r->done(r);

@@ -147,6 +147,8 @@ static void give_up(struct refetch *r, enum err why)
     struct partition *p = r->partition;
     if (!partition_is_closed(p)) {
         repair_again(p, r->damaged.segment.base);
+    }
+    if (!partition_is_closed(p) && segments_have_file(p, &r->damaged.segment)) {
         log_error("partition",
                   "%s: segment %lld is corrupt and could not be replaced with "
                   "another replica's copy (%s); will retry, and the corrupt "

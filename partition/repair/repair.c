@@ -80,7 +80,7 @@ struct repair {
     struct env_work work;
     bool working, stopped, scrubs, taken;
     bool closed;  /* the segment was closed when the repair began */
-    bool created; /* a file of the segment was missing, and was created */
+    bool missing; /* the last step did not find a file of the segment */
     struct scan scan;
     enum err status;
     struct damage items[ITEMS_MAX];
@@ -107,6 +107,7 @@ struct repair {
 static void item_next(struct repair *r);
 static bool rebuild_begin(struct repair *r);
 static void verify_continue(struct partition *p);
+static void recreate_begin(struct partition *p);
 
 /* ---- looking through a segment, on a worker ------------------------------ */
 static struct damage *damage_add(struct repair *r, enum damage_kind kind)
@@ -137,30 +138,6 @@ static enum err read_slot(struct repair *r, uint64_t slot,
     }
     memset(bytes + got, 0, SIDE_SLOT - got);
     r->scan.bytes += SIDE_SLOT;
-    return e;
-}
-
-/* Files that are missing are made again, empty. */
-static enum err open_files(struct repair *r)
-{
-    static const char *const suffix[] = {"log", "side"};
-    struct segment_view *v = &r->view;
-    v->group = NULL; /* scan_head checks it */
-    enum err e = segment_view_open(v, true);
-    for (int k = 0; k < 2 && e == ERR_CORRUPT; k++) {
-        struct env_file *file;
-        char path[LIMIT_PATH];
-        segment_file(path, v->dir, &v->segment, suffix[k]);
-        e = env_file_open(v->env, path,
-                          ENV_FILE_READ | ENV_FILE_WRITE | ENV_FILE_CREATE,
-                          &file);
-        if (e == ERR_OK) {
-            r->created = true;
-            env_file_close(file);
-            e = env_dir_sync(v->env, v->dir);
-        }
-        e = e == ERR_OK ? segment_view_open(v, true) : e;
-    }
     return e;
 }
 
@@ -319,7 +296,9 @@ static void scan_run(struct env_work *work)
     struct repair *r = work->arg;
     struct scan *s = &r->scan;
     s->bytes = 0;
-    r->status = open_files(r);
+    r->view.group = NULL; /* scan_head checks it */
+    r->status = segment_view_open(&r->view, true);
+    r->missing = r->status == ERR_CORRUPT;
     struct env_file *direct = open_direct(&r->view);
     s->log.file = direct != NULL ? direct : r->view.log.file;
     s->side.file = r->view.side.file;
@@ -361,6 +340,7 @@ static void repair_free(struct repair *r)
     ASSERT(p->repair.job == r && !r->working);
     p->repair.job = NULL;
     files_cancel(p, JOB_INDEX_REBUILD);
+    files_cancel(p, JOB_RECREATE);
     files_set_held(p, JOB_REPAIR, false);
     if (p->shard->scrub.current == p) {
         p->shard->scrub.current = NULL;
@@ -416,24 +396,28 @@ static void note_outcome(struct repair *r)
     }
 }
 
-/* Whether the segment has left the log, because all its records are deleted. */
-static bool is_dropped(const struct partition *p, const struct segment *s)
+/* Retention, a trim or compaction may remove the segment at any time. A
+ * transfer stops the job. */
+static bool has_left_log(const struct repair *r)
 {
-    kafka_offset first = partition_segment_count(p) > 0
-                             ? partition_segment_at(p, 0).base
-                             : flush_state(&p->flush)->base;
-    return s->base.v < first.v && s->end.v <= first.v &&
-           s->end.v <= p->log.start.v;
+    return !segments_have_file(r->partition, &r->view.segment);
+}
+
+/* What the job has seen of such a segment no longer matters. */
+static void forget_findings(struct repair *r)
+{
+    r->status = ERR_OK;
+    r->failed = r->repaired = 0;
+    r->index_rebuilt = r->batches_rebuilt = false;
 }
 
 static void repair_end(struct repair *r)
 {
     struct partition *p = r->partition;
-    bool continues = r->status == ERR_OK;
-    if (r->created && is_dropped(p, &r->view.segment)) {
-        /* The files were missing because the segment had just been deleted. */
-        segments_remove(p, &r->view.segment, 1);
+    if (has_left_log(r)) {
+        forget_findings(r);
     }
+    bool continues = r->status == ERR_OK;
     if (r->failed > 0 && r->status == ERR_OK && rebuild_begin(r)) {
         return;
     }
@@ -556,7 +540,9 @@ static void scan_done(struct env_work *work)
     }
     if (r->stopped) {
         repair_free(r);
-    } else if (r->status != ERR_OK) {
+    } else if (r->missing) {
+        recreate_begin(p);
+    } else if (r->status != ERR_OK || has_left_log(r)) {
         repair_end(r);
     } else if (r->n_items > 0) {
         partition_tell_damage(p, r->view.segment.base);
@@ -567,6 +553,53 @@ static void scan_done(struct env_work *work)
     } else if (!r->scrubs || p->repair.verifying || scrub_is_paid(p->shard)) {
         submit(r, scan_run, scan_done);
     } /* else goes on with the next tick */
+}
+
+/* Missing files are created empty, and then repaired like corrupt ones. */
+static void recreate_run(struct env_work *work)
+{
+    static const char *const suffixes[] = {"log", "side"};
+    struct repair *r = work->arg;
+    struct segment_view *v = &r->view;
+    int flags = ENV_FILE_READ | ENV_FILE_WRITE | ENV_FILE_CREATE;
+    enum err e = ERR_OK;
+    for (size_t i = 0; i < 2 && e == ERR_OK; i++) {
+        struct env_file *file;
+        char path[LIMIT_PATH];
+        segment_file(path, v->dir, &v->segment, suffixes[i]);
+        e = env_file_open(v->env, path, flags, &file);
+        if (e == ERR_OK) {
+            env_file_close(file);
+        }
+    }
+    e = e == ERR_OK ? env_dir_sync(v->env, v->dir) : e;
+    r->status = e == ERR_OK ? segment_view_open(v, true) : e;
+}
+
+static void recreate_done(struct env_work *work)
+{
+    struct repair *r = work->arg;
+    r->working = false;
+    files_release(r->partition, JOB_RECREATE);
+    if (r->stopped) {
+        repair_free(r);
+    } else if (r->status != ERR_OK) {
+        repair_end(r);
+    } else {
+        submit(r, scan_run, scan_done);
+    }
+}
+
+/* No segment leaves the log while the job holds the files. */
+static void recreate_begin(struct partition *p)
+{
+    struct repair *r = p->repair.job;
+    if (has_left_log(r)) {
+        repair_end(r);
+    } else if (files_request(p, JOB_RECREATE, recreate_begin)) {
+        files_acquire(p, JOB_RECREATE);
+        submit(r, recreate_run, recreate_done);
+    }
 }
 
 static void write_run(struct env_work *work)
@@ -895,6 +928,10 @@ static void round_over(struct repair *r)
 
 static void item_next(struct repair *r)
 {
+    if (has_left_log(r)) {
+        repair_end(r);
+        return;
+    }
     if (r->at == r->n_items) {
         round_over(r);
         return;
@@ -979,8 +1016,7 @@ static bool rebuild_begin(struct repair *r)
     struct partition *p = r->partition;
     enum salvage_mode mode = rebuild_mode(r);
     bool *tried = r->bad_index ? &r->index_rebuilt : &r->batches_rebuilt;
-    if (*tried || !(r->bad_index || r->bad_marker || mode == SALVAGE_DROP) ||
-        !segments_have_file(p, &r->view.segment)) {
+    if (*tried || !(r->bad_index || r->bad_marker || mode == SALVAGE_DROP)) {
         return false;
     }
     /* The holders may be waiting for this repair, or for its view. */
@@ -1166,14 +1202,14 @@ static void repair_scrub(struct partition_shard *shard)
 {
     struct repair *r =
         shard->scrub.current == NULL ? NULL : shard->scrub.current->repair.job;
+    bool paused = r != NULL && !r->working && !r->missing && r->n_items == 0;
     begin_wanted(shard);
-    if (!scrub_is_paid(shard)) {
-        return;
-    }
-    if (r == NULL) {
-        scrub_next(shard);
-    } else if (!r->working && r->n_items == 0) {
+    if (paused && has_left_log(r)) {
+        repair_end(r); /* its open files would keep their space */
+    } else if (paused && scrub_is_paid(shard)) {
         submit(r, scan_run, scan_done);
+    } else if (r == NULL && scrub_is_paid(shard)) {
+        scrub_next(shard);
     }
 }
 

@@ -65,8 +65,6 @@ size_t segments_listed_at(const struct partition *p, const struct segment *s)
     return i;
 }
 
-static void retired_remove(struct partition *p);
-
 /* ---- views --------------------------------------------------------------- */
 static void view_take(struct partition *p, size_t i, bool past_cache,
                       struct segment_view *view)
@@ -113,7 +111,7 @@ bool segments_may_be_viewed(const struct segment_list *l,
 {
     bool elsewhere =
         l->long_view != NULL && l->long_view->segment.base.v != s->base.v;
-    return l->views + l->views_before > (elsewhere ? 1U : 0U);
+    return l->views > (elsewhere ? 1U : 0U);
 }
 
 void partition_view_give(struct partition *p, struct segment_view *view)
@@ -123,15 +121,30 @@ void partition_view_give(struct partition *p, struct segment_view *view)
     if (view->era == 0) {
         return; /* the view was never acquired */
     }
-    uint32_t *views = view->era == p->segments.era ? &p->segments.views
-                                                   : &p->segments.views_before;
-    ASSERT(*views > 0);
-    (*views)--;
+    ASSERT(p->segments.views > 0);
+    p->segments.views--;
     view->era = 0;
     if (p->segments.long_view == view) {
         p->segments.long_view = NULL;
     }
-    retired_remove(p);
+}
+
+/* A transfer may also shorten a segment, or give its name to another file. */
+static bool has_left_log(const struct partition *p,
+                         const struct segment_view *view)
+{
+    return view->era < p->segments.reset_era ||
+           !segments_have_file(p, &view->segment);
+}
+
+enum err partition_view_end(struct partition *p, struct segment_view *view,
+                            enum err status)
+{
+    if (status == ERR_CORRUPT && view->era != 0 && has_left_log(p, view)) {
+        status = ERR_CANCELED;
+    }
+    partition_view_give(p, view);
+    return status;
 }
 
 /* ---- changes ------------------------------------------------------------- */
@@ -270,30 +283,13 @@ void segments_expire(struct partition *p, const struct segment *segments,
     remove_segments(p, segments, n, REMOVAL_EXPIRED);
 }
 
-static void retired_remove(struct partition *p)
-{
-    if (p->segments.n_retired > 0 && p->segments.views_before == 0) {
-        segments_remove(p, p->segments.retired, p->segments.n_retired);
-        mem_free(p->segments.retired);
-        p->segments.retired = NULL;
-        p->segments.n_retired = 0;
-        files_release(p, JOB_RETIRE);
-    }
-}
-
 void segments_retire(struct partition *p, struct segment *segments, size_t n,
                      const char *cause)
 {
-    ASSERT(n > 0 && p->segments.n_retired == 0 &&
-           p->segments.views_before == 0);
-    p->segments.retired = segments;
-    p->segments.n_retired = n;
-    files_acquire(p, JOB_RETIRE);
     transfer_outdated(p, cause);
-    p->segments.views_before = p->segments.views;
-    p->segments.views = 0;
-    p->segments.era = p->segments.era + 1 == 0 ? 1 : p->segments.era + 1;
-    retired_remove(p);
+    p->segments.era++;
+    segments_remove(p, segments, n);
+    mem_free(segments);
 }
 
 /* ---- life cycle ---------------------------------------------------------- */
@@ -310,6 +306,7 @@ void segments_reset(struct partition *p)
     p->segments.n_closed = 0;
     p->segments.compacted.v = 0;
     p->segments.frames_good = true;
+    p->segments.reset_era = ++p->segments.era;
 }
 
 void segments_copy(struct partition *p, const struct partition *source)
@@ -388,9 +385,8 @@ enum err segments_load(struct partition *p)
 
 void segments_free(struct partition *p)
 {
-    ASSERT(p->segments.views == 0 && p->segments.views_before == 0);
+    ASSERT(p->segments.views == 0);
     mem_free(p->segments.closed);
-    mem_free(p->segments.retired);
 }
 
 /* ---- invariants ---------------------------------------------------------- */
@@ -413,9 +409,6 @@ void segments_check(const struct partition *p)
     ASSERT(IMPLIES(
         p->segments.n_closed > 0,
         p->segments.closed[p->segments.n_closed - 1].end.v <= s->base.v));
-    ASSERT((p->segments.n_retired > 0) == files_holders(&p->files, JOB_RETIRE));
-    ASSERT((p->segments.retired == NULL) == (p->segments.n_retired == 0));
-    ASSERT((p->segments.n_retired == 0) == (p->segments.views_before == 0));
     ASSERT(p->segments.era != 0); /* 0 marks an unused view */
     if (assert_is_thorough()) {
         check_closed(p);

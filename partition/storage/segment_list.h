@@ -2,9 +2,10 @@
  * read them. The active segment follows the closed ones and is described by
  * the flushed state (settling.h).
  *
- * Closed segments are in offset order and do not overlap.
- * The files of a replaced segment are removed after the last view from
- * before the replacement is returned. Runs on the shard's thread. */
+ * Closed segments are in offset order and do not overlap. A view keeps no file
+ * from being removed, so that a slow or hung reader delays neither retention
+ * nor erasure. Its holder learns at partition_view_end that the segment has
+ * left the log. Runs on the shard's thread. */
 #ifndef PARTITION_STORAGE_SEGMENT_LIST_H
 #define PARTITION_STORAGE_SEGMENT_LIST_H
 
@@ -15,11 +16,8 @@ struct segment_list {
     struct segment *closed; /* oldest first */
     size_t n_closed;
     kafka_offset compacted; /* below this, each key has at most one record */
-    /* Replaced segments that views from before the replacement may still
-     * read. */
-    struct segment *retired;
-    size_t n_retired;
-    uint32_t era, views, views_before;
+    uint32_t era, reset_era; /* now, and after the last segments_reset */
+    uint32_t views;
     const struct segment_view *long_view; /* one of them, or NULL */
     /* The generation (part of the file name) for the next segment files that
      * replace existing files. */
@@ -92,6 +90,12 @@ void partition_view_take_direct(struct partition *p, size_t i,
 void partition_view_take_long(struct partition *p, size_t i,
                               struct segment_view *view);
 void partition_view_give(struct partition *p, struct segment_view *view);
+/* Gives the view back, and returns the `status` of the read. ERR_CORRUPT
+ * becomes ERR_CANCELED if the segment has left the log meanwhile: its files may
+ * be missing or cut, and the caller starts again from the current list. */
+MUST_USE enum err partition_view_end(struct partition *p,
+                                     struct segment_view *view,
+                                     enum err status);
 /* Whether a view may be of this segment. Only the long view's is known. */
 bool segments_may_be_viewed(const struct segment_list *l,
                             const struct segment *s);
@@ -120,9 +124,8 @@ void segments_written(struct partition *p, enum err status);
 /* Installs the new list, and takes ownership of it. */
 void segments_adopt(struct partition *p, struct segment *list, size_t n,
                     kafka_offset compacted);
-/* Removes the replaced segments once no view reads them. Takes ownership of the
- * array. No segments from an earlier call may still be waiting for removal.
- * `cause` names the job in the log. */
+/* Removes the replaced segments. Takes ownership of the array. `cause` names
+ * the job in the log. */
 void segments_retire(struct partition *p, struct segment *segments, size_t n,
                      const char *cause);
 

@@ -294,8 +294,10 @@ static void search_done(struct env_work *work)
     struct aborted_search *s = work->arg;
     struct partition *p = s->partition;
     kafka_offset end = s->view.segment.end;
-    partition_view_give(p, &s->view);
-    if (s->status == ERR_OK) {
+    s->status = partition_view_end(p, &s->view, s->status);
+    if (s->status == ERR_CANCELED) {
+        s->status = ERR_OK; /* continues in the current segments */
+    } else if (s->status == ERR_OK) {
         s->looked = end.v > s->looked.v ? end : s->looked;
     } else {
         s->over = true;

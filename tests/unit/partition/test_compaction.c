@@ -954,49 +954,6 @@ START_TEST(test_compaction_memory__shards_share_one_limit)
 }
 END_TEST
 
-static struct segment_view held;
-static void call_hold(struct env *env, void *arg)
-{
-    (void)env;
-    if (arg != NULL) {
-        partition_view_take(w.p, 0, &held);
-    } else {
-        partition_view_give(w.p, &held);
-    }
-}
-
-/* Who began to read before the switch finds the files, however late. */
-START_TEST(test_compaction__reader_under_way)
-{
-    world_begin(5);
-    produce_some(150, KEYS);
-    settle();
-    memset(&held, 0, sizeof held);
-    sim_node_call(w.node, 0, call_hold, &w);
-    sim_run_for(w.sim, 20 * SIM_S);
-    ck_assert_uint_gt(w.p->segments.n_retired, 0);
-    check_table(); /* others read what is new, and their files may go */
-    ck_assert_uint_gt(w.p->segments.n_retired, 0);
-    struct side_cursor c = {0};
-    struct side_entry e;
-    int n = 0;
-    ck_assert_int_eq(segment_view_open(&held, true), ERR_OK);
-    while (side_cursor_next(&held, &c, &e) == ERR_OK) {
-        ck_assert_uint_eq(e.gone, 0);
-        n++;
-    }
-    side_cursor_free(&c);
-    ck_assert_int_gt(n, 5);
-    sim_node_call(w.node, 0, call_hold, NULL);
-    sim_run_for(w.sim, 20 * SIM_S);
-    ck_assert(at_rest(NULL));
-    check_table();
-    ck_assert_int_eq(reading.twice, 0);
-    verify();
-    world_end();
-}
-END_TEST
-
 /* A run that is cut off after any number of steps of the simulator leaves a log
  * that says the same, and the next one finishes it. */
 START_TEST(test_compaction__crash_after_every_step)
@@ -1114,7 +1071,6 @@ int main(void)
         test_compaction__a_batch_with_more_keys_than_the_map_counts_in_full);
     tcase_add_test(tc, test_offset_set__holds_what_fits);
     tcase_add_test(tc, test_compaction_memory__shards_share_one_limit);
-    tcase_add_test(tc, test_compaction__reader_under_way);
     tcase_add_loop_test(tc, test_compaction__crash_after_every_step, 0, 6);
     tcase_add_loop_test(tc, test_compaction__random, 0, 40);
     suite_add_tcase(suite, tc);

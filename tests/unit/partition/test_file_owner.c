@@ -58,15 +58,16 @@ START_TEST(test_table__known_conflicts)
         {JOB_KEEP_SPARES, JOB_MOVE},
         /* a late removal or cut hits a new file */
         {JOB_RECEIVE, JOB_REMOVE},
-        {JOB_RECEIVE, JOB_RETIRE},
         {JOB_RECEIVE, JOB_RECYCLE},
         {JOB_RECYCLE, JOB_REMOVE},
         {JOB_RECYCLE, JOB_RECEIVE},
         {JOB_RECYCLE, JOB_REFETCH},
-        /* the list has only one set of retired segments */
-        {JOB_COMPACTION, JOB_RETIRE},
-        {JOB_COMPACTION_OUTPUT, JOB_RETIRE},
-        {JOB_REFETCH_SWITCH, JOB_RETIRE},
+        /* a repair creates the files of a segment that has left the log */
+        {JOB_EXPIRE, JOB_RECREATE},
+        {JOB_FLUSH, JOB_RECREATE},
+        {JOB_COMPACTION_SWITCH, JOB_RECREATE},
+        {JOB_REFETCH_SWITCH, JOB_RECREATE},
+        {JOB_RECEIVE, JOB_RECREATE},
         /* a peer or the store is told of segments that are being replaced */
         {JOB_MANIFEST, JOB_COMPACTION_SWITCH},
         {JOB_DESCRIBE, JOB_REFETCH_SWITCH},
@@ -86,7 +87,7 @@ START_TEST(test_table__no_long_job_delays_a_flush)
 {
     file_job_set lasting = JOB_BIT(JOB_COMPACTION) | JOB_BIT(JOB_REFETCH) |
                            JOB_BIT(JOB_REPAIR) | JOB_BIT(JOB_LEASE) |
-                           JOB_BIT(JOB_RETIRE) | JOB_BIT(JOB_UNRESTORED);
+                           JOB_BIT(JOB_REMOVE) | JOB_BIT(JOB_UNRESTORED);
     ck_assert_uint_eq(file_conflicts(JOB_FLUSH, lasting), 0);
     for (enum file_job job = 0; job < N_FILE_JOBS; job++) {
         ck_assert(!file_job_is_behind(JOB_FLUSH, JOB_BIT(job), 0));

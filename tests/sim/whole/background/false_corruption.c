@@ -19,11 +19,23 @@ static const struct whole_broker *healthy_broker(const struct world *w,
     return NULL;
 }
 
+/* These lines name corruption as one of several causes that the broker cannot
+ * tell apart. They count nothing. */
+static bool has_other_cause(const struct whole_broker *b, const char *line)
+{
+    bool restarted = sim_node_starts(b->node) > 1;
+    return ((b->lacks_disk || b->may_fail) &&
+            strstr(line, "their data directories are missing") != NULL) ||
+           (restarted && strstr(line, "is incomplete or corrupt") != NULL) ||
+           (restarted && strstr(line, "was truncated or deleted, or") != NULL);
+}
+
 static void on_log(void *arg, struct sim_node *node, const char *line)
 {
     const struct world *w = arg;
     const struct whole_broker *b = healthy_broker(w, node);
-    if (b != NULL && strcasestr(line, "corrupt") != NULL) {
+    if (b != NULL && strcasestr(line, "corrupt") != NULL &&
+        !has_other_cause(b, line)) {
         sim_fail(w->sim, "b%d logs corruption that does not exist: %s", b->at,
                  line);
     }
