@@ -251,9 +251,8 @@ static void load_retry(struct replicated *r)
     if (!r->trouble_told) {
         r->trouble_told = true;
         log_error("coordinator",
-                  "cannot load %s partition %d at offset %lld (%s): retrying, "
-                  "and repairing corrupt data from other replicas; its clients "
-                  "must wait until it is loaded",
+                  "cannot load %s partition %d at offset %lld (%s): retrying; "
+                  "its clients must wait until it is loaded",
                   r->topic->name, (int)r->index, (long long)r->replayed.v,
                   kafka_error_name((int16_t)r->fetch.error));
     }

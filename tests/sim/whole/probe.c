@@ -948,7 +948,7 @@ bool probe_survives(const struct world *w, unsigned lost, int *alone)
          g = g->hh.next) {
         int n_left = 0;
         int survivor = survivor_of(g, lost, &n_left);
-        if (survivor < 0) {
+        if (survivor < 0 && !eraser_deletes(w, &g->id.topic)) {
             return false;
         }
         if (!partition_id_equal(&g->id, &GROUP_METADATA)) {
@@ -981,6 +981,9 @@ bool probe_misses_disks(const struct world *w)
 {
     for (const struct seen_group *g = w->probe->groups; g != NULL;
          g = g->hh.next) {
+        if (eraser_deletes(w, &g->id.topic)) {
+            continue;
+        }
         for (int i = 0; i < g->voters.n; i++) {
             if (g->voters.list[i].id !=
                 g->seen[g->voters.list[i].broker].self) {

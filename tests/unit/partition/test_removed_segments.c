@@ -2,6 +2,7 @@
  * reader's worker opens the files. Nothing is corrupt, and the reader delays
  * no removal. */
 #include "base/env/stored_file.h"
+#include "jepsen/support/random.h"
 #include "tests/unit/support/cluster_world.h"
 
 #define HELD_MAX 8
@@ -408,17 +409,78 @@ START_TEST(test_removed_segments__a_recreated_file_goes_too)
 }
 END_TEST
 
+/* A write that a power cut has torn is not a corrupt segment. */
+static void expect_no_corrupt_segment(void *arg, struct sim_node *node,
+                                      const char *line)
+{
+    if (strstr(line, " wal: ") == NULL) {
+        expect_no_corruption(arg, node, line);
+    }
+}
+
+static void slow_down(struct node *n, struct prng *prng)
+{
+    sim_disk_bandwidth(n->sim_node, prng_between(prng, 2, 20) << 20);
+    sim_disk_latency(n->sim_node, prng_between(prng, 1, 5000) * SIM_US,
+                     prng_between(prng, 1, 5000) * SIM_US,
+                     prng_between(prng, 1, 20) * SIM_MS);
+}
+
+/* Nothing is held back here. Segments are tiny, expire within moments, and are
+ * recycled; the scrub is always due, and waits for a busy disk. */
+START_TEST(test_removed_segments__power_cuts_beside_fast_retention)
+{
+    static const enum sim_crash cuts[] = {SIM_DROP_ALL, SIM_RANDOM, SIM_TORN};
+    world_begin((uint64_t)_i);
+    struct prng *prng = sim_prng(sim);
+    small_buffer = true;
+    scrub = 100 << 20;
+    open_files_max = 4;
+    recycle_ms = _i % 2 == 0 ? 0 : 5000;
+    bypass_bytes = _i % 4 < 2 ? 8192 : 1 << 20;
+    config.segment_bytes = 40000;
+    config.retention_bytes = 100000;
+    producer_begin(4000);
+    world_start();
+    sim_on_log(sim, expect_no_corrupt_segment, NULL);
+    for (int round = 0; round < 8; round++) {
+        for (int step = 0; step < 10; step++) {
+            for (int i = 0; i < N; i++) {
+                slow_down(&nodes[i], prng);
+                nodes[i].shard->options.retention_check_ms = 20;
+            }
+            ck_assert(produce_until(producer.n + 20, 60));
+        }
+        bool all = prng_below(prng, 3) == 0;
+        uint64_t one = prng_below(prng, N);
+        for (uint64_t i = 0; i < N; i++) {
+            if (all || i == one) {
+                ck_assert_uint_eq(nodes[i].shard->scrub.n_found, 0);
+                crash(&nodes[i], cuts[prng_below(prng, 3)]);
+                sim_node_restart(nodes[i].sim_node);
+            }
+        }
+        ck_assert(sim_run_while_not(sim, all_equal, NULL, 60 * SIM_S));
+    }
+    ck_assert_int_gt(partition_log_start(nodes[0].p).v, producer.value / 2);
+    producer_end();
+    sim_free(sim);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("removed_segments");
     TCase *tc = tcase_create("removed_segments");
-    (void)check_tables, (void)check_replicas, (void)crash;
+    (void)check_tables, (void)check_replicas;
     tcase_set_timeout(tc, 120);
     tcase_add_loop_test(tc, test_removed_segments__every_reader, 0,
                         READERS * REMOVALS);
     tcase_add_loop_test(tc, test_removed_segments__a_slow_scrub_ends, 0,
                         TRANSFER);
     tcase_add_test(tc, test_removed_segments__a_recreated_file_goes_too);
+    tcase_add_loop_test(
+        tc, test_removed_segments__power_cuts_beside_fast_retention, 0, 8);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
