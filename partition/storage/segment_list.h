@@ -15,7 +15,7 @@
 struct segment_list {
     struct segment *closed; /* oldest first */
     size_t n_closed;
-    kafka_offset compacted; /* below this, each key has at most one record */
+    kafka_offset compacted;  /* below this, each key has at most one record */
     uint32_t era, reset_era; /* now, and after the last segments_reset */
     uint32_t views;
     const struct segment_view *long_view; /* one of them, or NULL */

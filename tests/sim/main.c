@@ -195,11 +195,11 @@ static void print_whole(const struct whole_result *r)
         (unsigned long long)r->drained, (unsigned long long)r->wiped,
         (unsigned long long)r->transactions, (unsigned long long)r->rot,
         (unsigned long long)r->everywhere, (unsigned long long)r->checked,
-        (unsigned long long)r->compacted, (unsigned long long)r->passes, (unsigned long long)r->erased,
-        (unsigned long long)r->joined, (unsigned long long)r->removed,
-        (unsigned long long)r->forced, (unsigned long long)r->restored,
-        (unsigned long long)r->cloned, (unsigned long long)r->deliveries,
-        (unsigned long long)r->dead_letters,
+        (unsigned long long)r->compacted, (unsigned long long)r->passes,
+        (unsigned long long)r->erased, (unsigned long long)r->joined,
+        (unsigned long long)r->removed, (unsigned long long)r->forced,
+        (unsigned long long)r->restored, (unsigned long long)r->cloned,
+        (unsigned long long)r->deliveries, (unsigned long long)r->dead_letters,
         (unsigned long long)r->broker_bytes_max / 1024);
     if (r->tier_objects > 0)
         printf(

@@ -171,8 +171,8 @@ static void on_timestamp(struct partition_timestamp *req)
 static void start_timestamp(struct partition *p)
 {
     static struct partition_timestamp req;
-    req = (struct partition_timestamp){.offset = viewed.base,
-                                       .cb = on_timestamp};
+    req =
+        (struct partition_timestamp){.offset = viewed.base, .cb = on_timestamp};
     ck_assert(!partition_timestamp_at(p, &req));
 }
 
@@ -426,6 +426,14 @@ static void slow_down(struct node *n, struct prng *prng)
                      prng_between(prng, 1, 20) * SIM_MS);
 }
 
+static void call_retain(struct env *env, void *arg)
+{
+    struct partition_shard *shard = ((struct node *)arg)->shard;
+    (void)env;
+    shard->options.retention_check_ms = 20;
+    env_timer_start(&shard->retention.timer, 0);
+}
+
 /* Nothing is held back here. Segments are tiny, expire within moments, and are
  * recycled; the scrub is always due, and waits for a busy disk. */
 START_TEST(test_removed_segments__power_cuts_beside_fast_retention)
@@ -447,7 +455,7 @@ START_TEST(test_removed_segments__power_cuts_beside_fast_retention)
         for (int step = 0; step < 10; step++) {
             for (int i = 0; i < N; i++) {
                 slow_down(&nodes[i], prng);
-                nodes[i].shard->options.retention_check_ms = 20;
+                sim_node_call(nodes[i].sim_node, 0, call_retain, &nodes[i]);
             }
             ck_assert(produce_until(producer.n + 20, 60));
         }

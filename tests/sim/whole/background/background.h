@@ -51,7 +51,8 @@ bool eraser_done(const struct world *w);
 /* Whether it has requested the deletion of this topic. */
 bool eraser_deletes(const struct world *w, const struct uuid *topic);
 /* Draws one of its partitions, for a move. */
-void eraser_draw_partition(struct prng *rng, char topic[16], int32_t *partition);
+void eraser_draw_partition(struct prng *rng, char topic[16],
+                           int32_t *partition);
 void eraser_free(struct world *w);
 
 #endif
