@@ -277,9 +277,10 @@ static void read_end(void *sm, struct catchup_job *job)
     if (sm != NULL && r->bad_snapshot) {
         flush_renew_snapshot(p, (log_index){job->range.file >> 2});
     }
-    enum err status = partition_view_end(p, &r->view, job->status);
-    if (sm != NULL && r->kind != TRANSFER_SNAPSHOT && status != ERR_OK &&
-        status != ERR_CANCELED && !err_is_shortage(status)) {
+    if (partition_view_end(p, &r->view, job->status) == ERR_CANCELED) {
+        job->status = ERR_NOT_FOUND; /* as for a request that came later */
+    } else if (sm != NULL && r->kind != TRANSFER_SNAPSHOT &&
+               job->status != ERR_OK && !err_is_shortage(job->status)) {
         on_suspect(p, job->range.file); /* it is too short, or not there */
     }
     mem_free(r);

@@ -89,7 +89,8 @@ struct catchup_ops {
      * leader's: check range.file and bounds, they come from the network. */
     enum err (*read_begin)(void *sm, struct catchup_job *job);
     /* After run (status is set); also when the group was closed meanwhile
-     * (then sm is NULL). Frees job->arg. */
+     * (then sm is NULL). Frees job->arg. May change the status, which the peer
+     * gets afterwards. */
     void (*read_end)(void *sm, struct catchup_job *job);
     /* A follower found damage in what it got of this file, perhaps from another
      * leader: it is to be looked through here. May be NULL. */

@@ -205,12 +205,12 @@ static void serving_done(struct env_work *work)
     struct serving *s = work->arg;
     struct group *g = s->group;
     struct raft_host *host = g->host;
-    enum err status = s->skipped ? ERR_BUSY : s->job.status;
 
     ASSERT(host->catchup.n_reads > 0 && g->catchup.jobs > 0);
+    g->ops->catchup->read_end(g->sm, &s->job);
+    enum err status = s->skipped ? ERR_BUSY : s->job.status;
     rpc_respond(s->request, status, s->job.data,
                 status == ERR_OK ? s->job.range.size : 0);
-    g->ops->catchup->read_end(g->sm, &s->job);
     host->catchup.n_reads--;
     if (--g->catchup.jobs == 0 && g->life == GROUP_CLOSING)
         raft_host_want_turn(host);

@@ -3,6 +3,7 @@
  * no removal. */
 #include "base/env/stored_file.h"
 #include "jepsen/support/random.h"
+#include "raft/recovery/catchup.h"
 #include "tests/unit/support/cluster_world.h"
 
 #define HELD_MAX 8
@@ -356,6 +357,40 @@ START_TEST(test_removed_segments__every_reader)
 }
 END_TEST
 
+/* ---- a peer's read, in the steps of raft/recovery/catchup_serve.c -------- */
+static struct catchup_job request;
+
+static void begin_request(struct partition *p)
+{
+    static uint8_t data[100];
+    request = (struct catchup_job){
+        .range = {(uint64_t)viewed.base.v * 4, 0, sizeof data}, .data = data};
+    ck_assert(partition_catchup_ops.read_begin(p, &request) == ERR_OK);
+}
+
+static void end_request(struct partition *p)
+{
+    request.status = request.run(&request);
+    partition_catchup_ops.read_end(p, &request);
+    ck_assert(!repair_is_running(&p->repair));
+}
+
+/* The peer would log ERR_CORRUPT as the reason why its transfer ended. */
+START_TEST(test_removed_segments__a_peer_reads)
+{
+    world_begin(1);
+    begin(true, 1000000);
+    on_victim(begin_request);
+    removals[_i]();
+    await_removal();
+    on_victim(end_request);
+    ck_assert_int_eq(request.status, ERR_NOT_FOUND);
+    sim_run_for(sim, 5 * SIM_S);
+    end();
+}
+END_TEST
+
+/* ---- the scrub and repairs ----------------------------------------------- */
 static bool scrub_pauses(void *arg)
 {
     (void)arg;
@@ -486,6 +521,7 @@ int main(void)
                         READERS * REMOVALS);
     tcase_add_loop_test(tc, test_removed_segments__a_slow_scrub_ends, 0,
                         TRANSFER);
+    tcase_add_loop_test(tc, test_removed_segments__a_peer_reads, 0, TRANSFER);
     tcase_add_test(tc, test_removed_segments__a_recreated_file_goes_too);
     tcase_add_loop_test(
         tc, test_removed_segments__power_cuts_beside_fast_retention, 0, 8);

@@ -30,12 +30,19 @@ static bool has_other_cause(const struct whole_broker *b, const char *line)
            (restarted && strstr(line, "was truncated or deleted, or") != NULL);
 }
 
+/* A broker also reports the corruption of the leader that it copies from. */
+static bool may_be_about_peer(const struct world *w, const char *line)
+{
+    return nemesis_rots(w, w->plan.rotten) &&
+           strstr(line, "state transfer cancelled") != NULL;
+}
+
 static void on_log(void *arg, struct sim_node *node, const char *line)
 {
     const struct world *w = arg;
     const struct whole_broker *b = healthy_broker(w, node);
     if (b != NULL && strcasestr(line, "corrupt") != NULL &&
-        !has_other_cause(b, line)) {
+        !has_other_cause(b, line) && !may_be_about_peer(w, line)) {
         sim_fail(w->sim, "b%d logs corruption that does not exist: %s", b->at,
                  line);
     }
