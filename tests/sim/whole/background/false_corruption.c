@@ -6,14 +6,15 @@
 #include "partition/partition_impl.h"
 #include "tests/sim/whole/background/background.h"
 
-/* Returns NULL for other nodes, and for a broker that may find corruption. */
+/* Returns NULL for other nodes, and for a broker whose reads are wrong or fail.
+ */
 static const struct whole_broker *healthy_broker(const struct world *w,
                                                  const struct sim_node *node)
 {
     for (int i = 0; i < w->plan.n_brokers; i++) {
         const struct whole_broker *b = &w->brokers[i];
         if (b->node == node) {
-            return nemesis_rots(w, i) ? NULL : b;
+            return nemesis_rots(w, i) || b->second_fails ? NULL : b;
         }
     }
     return NULL;
@@ -24,7 +25,8 @@ static const struct whole_broker *healthy_broker(const struct world *w,
 static bool has_other_cause(const struct whole_broker *b, const char *line)
 {
     bool restarted = sim_node_starts(b->node) > 1;
-    return ((b->lacks_disk || b->may_fail) &&
+    return strstr(line, "is corrupt or the disk is full or slow") != NULL ||
+           ((b->lacks_disk || b->may_fail) &&
             strstr(line, "their data directories are missing") != NULL) ||
            (restarted && strstr(line, "is incomplete or corrupt") != NULL) ||
            (restarted && strstr(line, "was truncated or deleted, or") != NULL);
