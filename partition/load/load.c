@@ -81,8 +81,9 @@ enum err load_adopt(struct partition *p, struct partition *copy)
     files_note_rewrite(p, NULL); /* by a transfer or a rebuild */
     leftovers_adopt(p, copy);
     bypass_set_file_bytes(&p->bypass, copy->load.active_file_bytes);
-    if (copy->load.active_file_bytes >=
-        p->flush.state.position + ENV_BLOCK_SIZE) {
+    uint64_t blocks =
+        (p->flush.state.position + ENV_BLOCK_SIZE - 1) / ENV_BLOCK_SIZE;
+    if (copy->load.active_file_bytes > blocks * ENV_BLOCK_SIZE) {
         recycle_found_excess(p);
     }
     p->flush.dir_made = p->flush.state.slots > 0; /* even if it is unreadable */

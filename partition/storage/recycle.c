@@ -204,6 +204,8 @@ static void cut_run(struct env_work *work)
     job->status = env_file_open(p->env, path, ENV_FILE_WRITE, &file);
     if (job->status == ERR_OK) {
         job->status = removal_cut(file, job->size);
+        /* No flush may follow, and a power loss would undo the cut. */
+        job->status = job->status == ERR_OK ? env_file_sync(file) : job->status;
         env_file_close(file);
     }
 }
@@ -213,7 +215,10 @@ static void cut_done(struct env_work *work)
     struct recycle_job *job = work->arg;
     struct partition *p = job->partition;
     files_release(p, JOB_CUT);
-    /* A failed cut harms no record, and is tried again. */
+    if (job->status == ERR_IO) { /* a flush's fsync may now miss this error */
+        partition_write_failed(p, "the active segment", job->status);
+    }
+    /* Otherwise a failed cut harms no record, and is tried again. */
     p->recycling.has_excess = job->status != ERR_OK;
     job_free(work);
 }

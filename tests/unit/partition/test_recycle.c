@@ -156,6 +156,42 @@ static void call_cut(struct env *env, void *node)
     recycle_maintain(((struct node *)node)->p);
 }
 
+static uint64_t used_blocks_end(const struct node *n, char path[LIMIT_PATH])
+{
+    const struct log_state *s = flush_state(&n->p->flush);
+    segment_path(path, n->p->dir, s->base.v, "log");
+    return (s->position + ENV_BLOCK_SIZE - 1) / ENV_BLOCK_SIZE * ENV_BLOCK_SIZE;
+}
+
+static void call_add_old_byte(struct env *env, void *node)
+{
+    char path[LIMIT_PATH], byte = 'x';
+    struct env_file *file;
+    uint64_t at = used_blocks_end(node, path);
+    ck_assert(env_file_open(env, path, ENV_FILE_WRITE, &file) == ERR_OK);
+    ck_assert(env_file_pwritev(file, &(struct iovec){&byte, 1}, 1, at, true) ==
+              ERR_OK);
+    env_file_close(file);
+}
+
+/* No flush follows on an idle partition. A restart finds even one old byte. */
+START_TEST(test_recycle__a_cut_is_durable)
+{
+    char path[LIMIT_PATH];
+    begin(1, 0);
+    struct node *n = leader();
+    sim_run_for(sim, (KEEP_S + 15) * SIM_S);
+    int64_t size = (int64_t)used_blocks_end(n, path);
+    ck_assert_int_eq(sim_disk_durable(n->sim_node, path, NULL), size);
+    sim_node_call(n->sim_node, 0, call_add_old_byte, n);
+    crash(n, SIM_DROP_ALL);
+    restart(n);
+    sim_run_for(sim, 15 * SIM_S);
+    ck_assert_int_eq(sim_disk_durable(n->sim_node, path, NULL), size);
+    end();
+}
+END_TEST
+
 START_TEST(test_recycle__a_flush_follows_a_slow_cut)
 {
     begin(1, 0);
@@ -258,6 +294,7 @@ int main(void)
     tcase_add_loop_test(tc, test_recycle__old_bytes_are_given_up, 0, N_REASONS);
     tcase_add_loop_test(tc, test_recycle__random_faults, 0,
                         seeds != NULL ? (int)strtol(seeds, NULL, 10) : 12);
+    tcase_add_test(tc, test_recycle__a_cut_is_durable);
     tcase_add_test(tc, test_recycle__a_flush_follows_a_slow_cut);
     tcase_add_test(tc, test_recycle__spares_a_file_in_use);
     tcase_add_test(tc, test_recycle__a_lost_index_revives_nothing);
