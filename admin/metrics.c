@@ -628,6 +628,21 @@ static void disk_available(struct page *p, const struct broker_stats *n)
     page_count(p, n->disk_available);
 }
 
+static void disk_reserved(struct page *p, const struct broker_stats *n)
+{
+    page_count(p, n->copies.reserved_bytes);
+}
+
+static void space_waits(struct page *p, const struct broker_stats *n)
+{
+    page_count(p, n->copies.waiting_jobs);
+}
+
+static void space_wait_bytes(struct page *p, const struct broker_stats *n)
+{
+    page_count(p, n->copies.waiting_bytes);
+}
+
 static void offline_dirs(struct page *p, const struct broker_stats *n)
 {
     page_count(p, n->offline_dirs);
@@ -918,6 +933,14 @@ const struct metric metrics[] = {
     {"flotilla_disk_available_bytes", GAUGE, {0}, EACH, "Free disk space",
      "Free space on that file system.",
      disk_available},
+    {"flotilla_disk_reserved_bytes", GAUGE, {0}, EACH, NULL,
+     "Disk space reserved for the copies that erasure, compaction, repairs "
+     "and directory moves are writing.", disk_reserved},
+    {"flotilla_disk_waiting_jobs", GAUGE, {0}, EACH, NULL,
+     "Erasures, compactions, repairs and state transfers that wait for disk "
+     "space. The broker's log names them.", space_waits},
+    {"flotilla_disk_waiting_bytes", GAUGE, {0}, EACH, NULL,
+     "Disk space that those jobs need, in total.", space_wait_bytes},
     {"flotilla_offline_directories", GAUGE, {0}, EACH, NULL,
      "Directories in log.dirs that have failed.", offline_dirs},
     {"flotilla_io_bytes_total", COUNTER, {"directory", "class"}, EACH,

@@ -7,6 +7,7 @@
 #include "admin/link_stats.h"
 #include "admin/partitions.h"
 #include "admin/topics.h"
+#include "base/env/disk_space.h"
 #include "base/env/env.h"
 #include "broker/cluster_health.h"
 #include "broker/health.h"
@@ -54,6 +55,7 @@ struct broker_stats {
     /* Size and free space of the file system that stores the data. */
     uint64_t disk_bytes, disk_available;
     uint32_t offline_dirs;
+    struct disk_copy_stats copies; /* of all data directories */
     struct device_stats devices;
     struct kept_totals kept;
     struct erasure_health erasure;

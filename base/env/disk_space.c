@@ -1,5 +1,6 @@
 #include "base/env/disk_space.h"
 
+#include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
 
@@ -11,6 +12,9 @@
 #define TICK_MS 100
 /* Ticks between checks while there is plenty of free space. */
 #define CALM_TICKS 10
+/* A file system may report the space of a deleted file as free only with its
+ * next journal commit. That space is expected for one to two such periods. */
+#define RETURN_TICKS 50
 #define SAY_AGAIN_MS 60000
 #define KEPT_FILE "kept-space"
 #define TRIAL_FILE "trial-file"
@@ -38,13 +42,36 @@ struct disk_shard {
     uint64_t log_bytes; /* the size of its WAL */
 };
 
+/* Bytes of deleted files that no check has shown as free yet. */
+struct returning {
+    uint64_t older, newer;
+};
+
+/* The broker's temporary files. Their size on the disk is at least `written`,
+ * and at most borrowed_most(). */
+struct temporary {
+    pthread_mutex_t mutex; /* also held to change disk_space.limit */
+    uint64_t reserved[N_DISK_RANKS], written;
+    /* Of all struct disk_disposable: `borrowed`, and the rest of `bytes`. */
+    uint64_t borrowed, other;
+    struct returning borrowed_returning, other_returning;
+    /* The bounds of that size since the current check began. */
+    uint64_t least, most;
+    bool changed; /* since then */
+    uint64_t waiting_jobs, waiting_bytes;
+    /* For readers without the mutex: borrowed_most(), and `other` with its
+     * returning bytes. */
+    atomic_int_fast64_t borrowed_now, other_now;
+};
+
 struct disk_space {
     struct env *env;
     char path[LIMIT_PATH]; /* path of the reserve file */
     char dir[LIMIT_PATH];
     unsigned n_shards;
     atomic_uint_fast64_t taken; /* total bytes appended by all shards */
-    /* The value of `taken` at which client writes start to be rejected. */
+    /* The value of `taken` at which client writes start to be rejected.
+     * Borrowed space counts as free. */
     atomic_int_fast64_t limit;
     atomic_int_fast64_t margin;
     atomic_bool low; /* set when space runs low, and cleared with hysteresis */
@@ -53,12 +80,13 @@ struct disk_space {
     atomic_uint_fast64_t total, available;
     atomic_uint_fast64_t log_bytes; /* of all WALs */
     struct disk_shard *shards;
+    struct temporary temporary;
     struct env_timer timer;
     struct env_work work;
     struct disk_look look;
     enum err last_status; /* of the previous check */
     bool looking, freed;
-    unsigned ticks;
+    unsigned ticks, return_ticks;
     uint64_t said_ms; /* time of the last "disk is full" warning; 0: not full */
 };
 
@@ -66,6 +94,17 @@ static int64_t left_now(const struct disk_space *s)
 {
     return atomic_load_explicit(&s->limit, memory_order_relaxed) -
            (int64_t)atomic_load_explicit(&s->taken, memory_order_relaxed);
+}
+
+/* The same without the space that copies have borrowed. */
+static int64_t left_unborrowed(const struct disk_space *s)
+{
+    return left_now(s) - atomic_load(&s->temporary.borrowed_now);
+}
+
+static uint64_t smaller(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
 }
 
 static uint64_t bounded(uint64_t bytes, uint64_t least, uint64_t most)
@@ -89,6 +128,86 @@ static uint64_t reserve_of(uint64_t total)
 static uint64_t startup_reserve_of(uint64_t total)
 {
     return reserve_of(total) / 16;
+}
+
+/* ---- temporary files ----------------------------------------------------- */
+static uint64_t returning_bytes(const struct returning *r)
+{
+    return r->older + r->newer;
+}
+
+static void returning_arrived(struct returning *r, uint64_t bytes)
+{
+    uint64_t older = smaller(r->older, bytes);
+    r->older -= older;
+    r->newer -= smaller(r->newer, bytes - older);
+}
+
+/* Borrowed space that no copy uses any more. */
+static uint64_t borrowed_idle(const struct temporary *t)
+{
+    return t->borrowed + returning_bytes(&t->borrowed_returning);
+}
+
+static uint64_t borrowed_most(const struct temporary *t)
+{
+    return t->reserved[DISK_OPTIONAL] + t->reserved[DISK_REQUIRED] +
+           borrowed_idle(t);
+}
+
+static struct temporary *lock(struct disk_space *s)
+{
+    pthread_mutex_lock(&s->temporary.mutex);
+    return &s->temporary;
+}
+
+static void unlock(struct temporary *t)
+{
+    pthread_mutex_unlock(&t->mutex);
+}
+
+static void unlock_changed(struct temporary *t)
+{
+    uint64_t most = borrowed_most(t);
+    ASSERT(t->written <= most);
+    t->least = smaller(t->least, t->written);
+    t->most = most > t->most ? most : t->most;
+    t->changed = true;
+    atomic_store(&t->borrowed_now, (int64_t)most);
+    atomic_store(&t->other_now,
+                 (int64_t)(t->other + returning_bytes(&t->other_returning)));
+    unlock(t);
+}
+
+/* Sets the limit from a check, which found `measured`. The check cannot tell
+ * how much of a running copy it has seen. So the limit changes only as far as
+ * no possible size of the temporary files explains the result. */
+static void set_limit(struct disk_space *s, int64_t measured)
+{
+    struct temporary *t = lock(s);
+    int64_t before = atomic_load(&s->limit);
+    int64_t least = measured + (int64_t)t->least;
+    int64_t most = measured + (int64_t)t->most;
+    int64_t limit = before < least ? least : before > most ? most : before;
+    atomic_store(&s->limit, limit);
+    uint64_t missing = (uint64_t)(limit - least);
+    uint64_t expected = returning_bytes(&t->borrowed_returning);
+    if (!t->changed && expected > missing) {
+        returning_arrived(&t->borrowed_returning, expected - missing);
+    }
+    if (limit > before) {
+        returning_arrived(&t->other_returning, (uint64_t)(limit - before));
+    }
+    unlock_changed(t);
+}
+
+static void expire_returning(struct disk_space *s)
+{
+    struct temporary *t = lock(s);
+    t->borrowed_returning =
+        (struct returning){.older = t->borrowed_returning.newer};
+    t->other_returning = (struct returning){.older = t->other_returning.newer};
+    unlock_changed(t);
 }
 
 /* ---- on a worker --------------------------------------------------------- */
@@ -185,11 +304,12 @@ static void apply_check(struct disk_space *s)
         return;
     }
     int64_t margin = (int64_t)disk_space_margin(look->total);
-    int64_t left = (int64_t)look->available - look->owed - margin;
     atomic_store(&s->total, look->total);
     atomic_store(&s->available, look->available);
     atomic_store(&s->margin, margin);
-    atomic_store(&s->limit, (int64_t)look->taken + left);
+    set_limit(s,
+              (int64_t)(look->taken + look->available) - look->owed - margin);
+    int64_t left = atomic_load(&s->limit) - (int64_t)look->taken;
     if (left <= 0 || look->refuses) {
         atomic_store(&s->low, true);
     } else if (left > margin) {
@@ -198,13 +318,19 @@ static void apply_check(struct disk_space *s)
     log_state(s);
 }
 
+static void destroy(struct disk_space *s)
+{
+    pthread_mutex_destroy(&s->temporary.mutex);
+    mem_free(s->shards);
+    mem_free(s);
+}
+
 static void check_done(struct env_work *work)
 {
     struct disk_space *s = work->arg;
     s->looking = false;
     if (s->freed) {
-        mem_free(s->shards);
-        mem_free(s);
+        destroy(s);
         return;
     }
     apply_check(s);
@@ -212,6 +338,11 @@ static void check_done(struct env_work *work)
 
 static void check_begin(struct disk_space *s, bool needed)
 {
+    struct temporary *t = lock(s);
+    t->least = t->written;
+    t->most = borrowed_most(t);
+    t->changed = false;
+    unlock(t);
     s->look.needed = needed;
     s->look.taken = atomic_load(&s->taken);
     s->look.owed = (int64_t)s->look.taken;
@@ -224,8 +355,13 @@ static void tick(struct env_timer *timer)
 {
     struct disk_space *s = timer->arg;
     env_timer_start(timer, TICK_MS);
-    bool hurry =
-        atomic_load(&s->ran_out) || left_now(s) < atomic_load(&s->margin);
+    if (++s->return_ticks % RETURN_TICKS == 0) {
+        expire_returning(s);
+    }
+    /* Copies stop at twice the margin, and must notice that in time. */
+    int64_t margins = atomic_load(&s->temporary.borrowed_now) > 0 ? 4 : 1;
+    bool hurry = atomic_load(&s->ran_out) ||
+                 left_unborrowed(s) < margins * atomic_load(&s->margin);
     if (s->looking || (++s->ticks < CALM_TICKS && !hurry)) {
         return;
     }
@@ -242,6 +378,7 @@ struct disk_space *disk_space_new(struct env *env, const char *dir,
     struct disk_space *s = mem_zalloc(sizeof *s);
     s->env = env;
     s->n_shards = n_shards;
+    pthread_mutex_init(&s->temporary.mutex, NULL);
     s->shards = mem_zalloc(n_shards * sizeof *s->shards);
     int n = snprintf(s->dir, sizeof s->dir, "%s", dir);
     ASSERT(n > 0 && (size_t)n < sizeof s->dir);
@@ -267,8 +404,7 @@ void disk_space_free(struct disk_space *space)
     env_timer_stop(&space->timer);
     space->freed = true;
     if (!space->looking) {
-        mem_free(space->shards);
-        mem_free(space);
+        destroy(space);
     }
 }
 
@@ -309,6 +445,18 @@ bool disk_space_runs_low(const struct disk_space *space)
                              left_now(space) < 2 * atomic_load(&space->margin));
 }
 
+bool disk_space_needs_purge(const struct disk_space *space)
+{
+    if (!disk_space_runs_low(space)) {
+        return false;
+    }
+    /* Without enough free bytes as the cause, the disk is out of inodes. */
+    int64_t enough = 2 * atomic_load(&space->margin);
+    int64_t left = left_now(space);
+    return left >= enough ||
+           left + atomic_load(&space->temporary.other_now) < enough;
+}
+
 bool disk_space_is_tight(const struct disk_space *space)
 {
     return disk_space_runs_low(space) ||
@@ -319,7 +467,7 @@ bool disk_space_allows_cache(const struct disk_space *space)
 {
     return !disk_space_runs_low(space) &&
            (space == NULL ||
-            left_now(space) >= 6 * atomic_load(&space->margin));
+            left_unborrowed(space) >= 6 * atomic_load(&space->margin));
 }
 
 bool disk_space_is_ample(const struct disk_space *space)
@@ -329,7 +477,7 @@ bool disk_space_is_ample(const struct disk_space *space)
     }
     uint64_t least = bounded(atomic_load(&space->total) / 4,
                              LIMIT_DISK_AMPLE_MIN, LIMIT_DISK_AMPLE_MAX);
-    return left_now(space) > (int64_t)least;
+    return left_unborrowed(space) > (int64_t)least;
 }
 
 bool disk_space_has_surplus(const struct disk_space *space)
@@ -422,8 +570,13 @@ bool disk_space_has_twice(const struct disk_space *space, uint64_t more)
 
 bool disk_space_for_log(const struct disk_space *space, uint64_t more)
 {
-    return space == NULL ||
-           (more <= logs_headroom(space) && disk_space_has_twice(space, more));
+    if (space == NULL) {
+        return true;
+    }
+    /* Growth must not make the disk run low, which purges deleted topics. */
+    int64_t after = left_unborrowed(space) - (int64_t)more;
+    return more <= logs_headroom(space) && after >= (int64_t)more &&
+           after >= 2 * atomic_load(&space->margin);
 }
 
 uint64_t disk_space_log_headroom(const struct disk_space *space)
@@ -445,4 +598,194 @@ uint64_t disk_space_idle_log_file(const struct disk_space *space)
     uint64_t most = (uint64_t)space->n_shards * IDLE_LOG_FILE_LEAST;
     most = most > IDLE_LOG_FILES ? most : IDLE_LOG_FILES;
     return (fits < most ? fits : most) / space->n_shards;
+}
+
+/* ---- copies -------------------------------------------------------------- */
+/* What all copies together may reserve. */
+static uint64_t copy_budget(const struct disk_space *space)
+{
+    uint64_t unclaimed = disk_space_unclaimed(space);
+    uint64_t margin = (uint64_t)atomic_load(&space->margin);
+    uint64_t budget = unclaimed - smaller(2 * margin, unclaimed / 4);
+    uint64_t small = disk_space_spare(space, true) / 8; /* disk_space_fits */
+    if (atomic_load(&space->total) == 0) { /* no check has succeeded */
+        return UINT64_MAX / 2;
+    }
+    return budget > small ? budget : small;
+}
+
+/* The reservations that a copy of this rank must respect. */
+static uint64_t reserved_from(const struct temporary *t, enum disk_rank rank)
+{
+    return t->reserved[DISK_REQUIRED] +
+           (rank == DISK_OPTIONAL ? t->reserved[DISK_OPTIONAL] : 0);
+}
+
+static bool has_budget(const struct disk_space *space, enum disk_rank rank,
+                       uint64_t more)
+{
+    const struct temporary *t = &space->temporary;
+    uint64_t used = reserved_from(t, rank) + borrowed_idle(t);
+    uint64_t budget = copy_budget(space);
+    return used <= budget && more <= budget - used;
+}
+
+bool disk_copy_fits(struct disk_space *space, enum disk_rank rank,
+                    uint64_t bytes)
+{
+    if (space == NULL) {
+        return true;
+    }
+    struct temporary *t = lock(space);
+    bool fits = has_budget(space, rank, bytes);
+    unlock(t);
+    return fits;
+}
+
+bool disk_copy_reserve(struct disk_copy *copy, struct disk_space *space,
+                       enum disk_rank rank, uint64_t bytes)
+{
+    ASSERT(copy->space == NULL || (copy->space == space && copy->rank == rank));
+    if (space == NULL || bytes <= copy->reserved) {
+        return true;
+    }
+    struct temporary *t = lock(space);
+    bool fits = has_budget(space, rank, bytes - copy->reserved);
+    if (fits) {
+        t->reserved[rank] += bytes - copy->reserved;
+        *copy = (struct disk_copy){space, rank, bytes, copy->written};
+    }
+    unlock_changed(t);
+    return fits;
+}
+
+void disk_copy_wrote(struct disk_copy *copy, uint64_t bytes)
+{
+    if (copy->space == NULL) {
+        return;
+    }
+    struct temporary *t = lock(copy->space);
+    if (bytes > copy->reserved) {
+        t->reserved[copy->rank] += bytes - copy->reserved;
+        copy->reserved = bytes;
+    }
+    t->written = t->written - copy->written + bytes;
+    copy->written = bytes;
+    unlock_changed(t);
+}
+
+bool disk_copy_must_yield(const struct disk_copy *copy)
+{
+    if (copy->space == NULL) {
+        return false;
+    }
+    struct temporary *t = lock(copy->space);
+    bool yields = reserved_from(t, copy->rank) > copy_budget(copy->space);
+    unlock(t);
+    return yields;
+}
+
+bool disk_copy_may_stay(const struct disk_copy *copy)
+{
+    if (copy->space == NULL) {
+        return true;
+    }
+    struct temporary *t = lock(copy->space);
+    uint64_t bytes = t->reserved[DISK_REQUIRED];
+    unlock(t);
+    return disk_space_fits(copy->space, bytes);
+}
+
+void disk_copy_end(struct disk_copy *copy, struct disk_disposable *files,
+                   uint64_t bytes)
+{
+    struct disk_space *space = copy->space;
+    if (space == NULL) {
+        return;
+    }
+    ASSERT(files->space == NULL || files->space == space);
+    uint64_t borrowed = smaller(copy->written, bytes);
+    struct temporary *t = lock(space);
+    ASSERT(t->reserved[copy->rank] >= copy->reserved);
+    t->reserved[copy->rank] -= copy->reserved;
+    t->written -= copy->written;
+    t->borrowed += borrowed;
+    t->other += bytes - borrowed;
+    /* The rest of the copy is now clients' data. */
+    atomic_fetch_sub(&space->limit, (int64_t)(copy->written - borrowed));
+    unlock_changed(t);
+    *files = (struct disk_disposable){space, files->bytes + bytes,
+                                      files->borrowed + borrowed};
+    *copy = (struct disk_copy){0};
+}
+
+bool disk_space_is_returning(struct disk_space *space)
+{
+    if (space == NULL) {
+        return false;
+    }
+    struct temporary *t = lock(space);
+    bool returning =
+        borrowed_idle(t) > 0 || returning_bytes(&t->other_returning) > 0;
+    unlock(t);
+    return returning;
+}
+
+void disk_disposable_set(struct disk_disposable *files,
+                         struct disk_space *space, uint64_t bytes)
+{
+    ASSERT(files->borrowed == 0);
+    ASSERT(files->space == NULL || files->space == space);
+    if (space == NULL || bytes == files->bytes) {
+        return;
+    }
+    struct temporary *t = lock(space);
+    t->other = t->other - files->bytes + bytes;
+    t->other_returning.newer += files->bytes - smaller(files->bytes, bytes);
+    unlock_changed(t);
+    *files = (struct disk_disposable){bytes > 0 ? space : NULL, bytes, 0};
+}
+
+void disk_disposable_deleted(struct disk_disposable *files)
+{
+    if (files->space == NULL) {
+        return;
+    }
+    struct temporary *t = lock(files->space);
+    uint64_t other = files->bytes - files->borrowed;
+    ASSERT(t->borrowed >= files->borrowed && t->other >= other);
+    t->borrowed -= files->borrowed;
+    t->borrowed_returning.newer += files->borrowed;
+    t->other -= other;
+    t->other_returning.newer += other;
+    unlock_changed(t);
+    *files = (struct disk_disposable){0};
+}
+
+bool disk_wait_set(struct disk_wait *wait, struct disk_space *space,
+                   uint64_t bytes)
+{
+    bool waited = wait->bytes > 0;
+    space = waited ? wait->space : space;
+    if (space == NULL || bytes == wait->bytes) {
+        return false;
+    }
+    struct temporary *t = lock(space);
+    t->waiting_jobs = t->waiting_jobs - waited + (bytes > 0);
+    t->waiting_bytes = t->waiting_bytes - wait->bytes + bytes;
+    unlock(t);
+    *wait = (struct disk_wait){space, bytes};
+    return !waited;
+}
+
+void disk_space_add_stats(struct disk_space *space, struct disk_copy_stats *sum)
+{
+    if (space == NULL) {
+        return;
+    }
+    struct temporary *t = lock(space);
+    sum->reserved_bytes += reserved_from(t, DISK_OPTIONAL);
+    sum->waiting_jobs += t->waiting_jobs;
+    sum->waiting_bytes += t->waiting_bytes;
+    unlock(t);
 }

@@ -7,6 +7,10 @@
  * rejected once half of the margin is gone (DISK_FULL). Other programs can
  * still fill the disk, so a reserve file holds space that can be released.
  *
+ * The broker's own copies (struct disk_copy) only borrow free space. The levels
+ * are computed as if their files did not exist, and a copy gives way before
+ * clients need its space.
+ *
  * Create and free the tracker on shard 0. The other functions may be called on
  * any shard. A NULL `space` stands for an unlimited disk. */
 #ifndef BASE_ENV_DISK_SPACE_H
@@ -38,6 +42,9 @@ uint64_t disk_space_writable(const struct disk_space *space);
 enum disk_level disk_space_level(const struct disk_space *space);
 /* Whether client writes are being rejected, or soon will be. */
 bool disk_space_runs_low(const struct disk_space *space);
+/* Whether that is so even without the disposable files, so that only deleting
+ * clients' data can help. */
+bool disk_space_needs_purge(const struct disk_space *space);
 /* Whether copies of data that is stored elsewhere should be removed. This is
  * true well before the disk runs low. */
 bool disk_space_is_tight(const struct disk_space *space);
@@ -79,5 +86,78 @@ bool disk_space_has_twice(const struct disk_space *space, uint64_t more);
 uint64_t disk_space_log_headroom(const struct disk_space *space);
 /* The largest WAL file that a shard without load should have. */
 uint64_t disk_space_idle_log_file(const struct disk_space *space);
+
+/* ---- copies -------------------------------------------------------------- */
+/* The structs below start zeroed, and one thread at a time may use each. */
+
+/* A required copy (a repair, a directory move) may take the space that optional
+ * copies (erasure, compaction) have reserved. */
+enum disk_rank { DISK_OPTIONAL, DISK_REQUIRED, N_DISK_RANKS };
+
+/* The space for the files that one job writes. */
+struct disk_copy {
+    struct disk_space *space;
+    enum disk_rank rank;
+    uint64_t reserved, written; /* `reserved` includes `written` */
+};
+
+/* Files that are about to be deleted, or that their owner deletes when the disk
+ * is tight. */
+struct disk_disposable {
+    struct disk_space *space;
+    uint64_t bytes;
+    uint64_t borrowed; /* the part of `bytes` that a copy had reserved */
+};
+
+/* A job that waits for space. */
+struct disk_wait {
+    struct disk_space *space;
+    uint64_t bytes; /* 0: it does not wait */
+};
+
+/* Whether a new copy of this size could be reserved now. All copies together
+ * leave twice the margin free, or a quarter of the free space if that is less:
+ * they must also run on a full disk, because they may free space. */
+bool disk_copy_fits(struct disk_space *space, enum disk_rank rank,
+                    uint64_t bytes);
+/* Raises the reservation to `bytes` in total. False: they do not fit, and the
+ * reservation is unchanged. */
+MUST_USE bool disk_copy_reserve(struct disk_copy *copy,
+                                struct disk_space *space, enum disk_rank rank,
+                                uint64_t bytes);
+/* Sets the size of the copy's files, and raises the reservation to it. */
+void disk_copy_wrote(struct disk_copy *copy, uint64_t bytes);
+/* Whether clients or a required copy need the reserved space. Check this before
+ * each step, and if so, stop and delete the files. */
+bool disk_copy_must_yield(const struct disk_copy *copy);
+/* Whether writes would still be accepted if all required copies stayed, as a
+ * moved replica does. */
+bool disk_copy_may_stay(const struct disk_copy *copy);
+/* Ends the reservation, and adds `bytes` to `files`: the size of the files that
+ * the copy has replaced, or of its own if it was abandoned. */
+void disk_copy_end(struct disk_copy *copy, struct disk_disposable *files,
+                   uint64_t bytes);
+/* Whether files were deleted, or are about to be, whose space the last check
+ * did not show as free. A copy that does not fit may then fit in a moment. */
+bool disk_space_is_returning(struct disk_space *space);
+
+/* Sets the size of files that are not a copy's, such as a cache. */
+void disk_disposable_set(struct disk_disposable *files,
+                         struct disk_space *space, uint64_t bytes);
+/* Call once the files are deleted. They still count until a check shows their
+ * space as free, for at most ten seconds. */
+void disk_disposable_deleted(struct disk_disposable *files);
+
+/* Sets the bytes that the job waits for; 0 ends the wait. Returns whether the
+ * wait has just begun. */
+bool disk_wait_set(struct disk_wait *wait, struct disk_space *space,
+                   uint64_t bytes);
+
+struct disk_copy_stats {
+    uint64_t reserved_bytes, waiting_jobs, waiting_bytes;
+};
+/* Adds this disk's figures to `sum`. */
+void disk_space_add_stats(struct disk_space *space,
+                          struct disk_copy_stats *sum);
 
 #endif

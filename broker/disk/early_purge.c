@@ -11,6 +11,9 @@
 #define PAUSE_MS 2000
 /* There is no pause after purging a topic with less local data than this. */
 #define PAUSE_BYTES (1 << 20)
+/* A crash may have left unfinished copies. The start deletes them, and their
+ * space is free within this time. */
+#define STARTUP_MS 10000
 #define CALL_MS 5000
 
 struct early_purge {
@@ -22,14 +25,15 @@ struct early_purge {
     struct metadata_topic_ref topic;
     /* Size and deletion time of `topic`; `bytes` is 0 if no topic was found. */
     int64_t bytes, deleted_ms;
+    uint64_t not_before_ms;
     unsigned next_shard;
     bool busy;
 };
 
-static bool any_runs_low(struct data_dirs *dirs)
+static bool any_needs_purge(struct data_dirs *dirs)
 {
     for (int i = 0; i < data_dirs_count(dirs); i++) {
-        if (disk_space_runs_low(data_dir(dirs, i)->space)) {
+        if (disk_space_needs_purge(data_dir(dirs, i)->space)) {
             return true;
         }
     }
@@ -44,7 +48,7 @@ static int64_t bytes_on_low_disks(struct broker_shard *s,
     for (; id.partition < topic->n_partitions; id.partition++) {
         const struct partition *p = shard_find_partition(s, &id);
         if (p != NULL &&
-            disk_space_runs_low(
+            disk_space_needs_purge(
                 data_dir(s->broker->dirs, shard_replica_dir(s, &id))->space)) {
             bytes += partition_size_bytes(p);
         }
@@ -133,7 +137,11 @@ static void check(struct env_timer *timer)
     if (image_deleted_topics(s->image, &topics) == 0) {
         return;
     }
-    if (!s->caught_up || !any_runs_low(s->broker->dirs)) {
+    if (!s->caught_up) {
+        purge->not_before_ms = env_now_ms(s->env) + STARTUP_MS;
+    }
+    if (env_now_ms(s->env) < purge->not_before_ms ||
+        !any_needs_purge(s->broker->dirs)) {
         env_timer_start(timer, CHECK_MS);
         return;
     }

@@ -1,4 +1,5 @@
 /* Purges deleted topics before their grace period ends, when a disk runs low.
+ * The broker's temporary files do not count (disk_space_needs_purge).
  *
  * Shard 0 queries each shard in turn for its oldest deleted topic on such a
  * disk. It then requests that the controller purge the oldest of these topics.

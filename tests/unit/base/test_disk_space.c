@@ -237,6 +237,131 @@ START_TEST(test_disk_space__a_failing_check_is_logged_once_per_outage)
 }
 END_TEST
 
+/* ---- copies -------------------------------------------------------------- */
+/* The disk without its reserve file. */
+#define USABLE (DISK - PART)
+
+/* Leaves this much free, and waits for a check. */
+static void leave(uint64_t bytes)
+{
+    fill(USABLE - bytes);
+}
+
+static bool fits(uint64_t bytes)
+{
+    return disk_copy_fits(space, DISK_OPTIONAL, bytes);
+}
+
+START_TEST(test_copies__share_the_space_and_count_once)
+{
+    struct disk_copy a = {0}, b = {0};
+    leave(120 * MIB);
+    ck_assert(fits(100 * MIB) && !fits(100 * MIB + 1));
+    ck_assert(disk_copy_reserve(&a, space, DISK_OPTIONAL, 60 * MIB));
+    ck_assert(!disk_copy_reserve(&b, space, DISK_OPTIONAL, 41 * MIB));
+    for (uint64_t mib = 20; mib <= 60; mib += 20) {
+        for (int reported = 0; reported < 2; reported++) {
+            leave((120 - mib) * MIB);
+            ck_assert(fits(40 * MIB) && !fits(40 * MIB + 1));
+            ck_assert_uint_eq(disk_space_unclaimed(space), 120 * MIB);
+            disk_copy_wrote(&a, mib * MIB);
+        }
+    }
+    ck_assert(disk_copy_reserve(&b, space, DISK_OPTIONAL, 40 * MIB));
+    ck_assert(!disk_copy_must_yield(&a) && !disk_copy_must_yield(&b));
+    disk_copy_wrote(&b, 40 * MIB);
+    leave(19 * MIB); /* another program has written too */
+    ck_assert(disk_copy_must_yield(&a));
+}
+END_TEST
+
+START_TEST(test_copies__give_way_before_clients_lack_space)
+{
+    struct disk_copy copy = {0};
+    struct disk_disposable files = {0};
+    leave(120 * MIB);
+    ck_assert(disk_copy_reserve(&copy, space, DISK_OPTIONAL, 100 * MIB));
+    disk_copy_wrote(&copy, 100 * MIB);
+    leave(20 * MIB);
+    ck_assert(!disk_space_runs_low(space) && !disk_space_is_tight(space));
+    ck_assert(!disk_space_allows_cache(space) && !disk_space_is_ample(space));
+    disk_space_take(space, 0, 15 * MIB);
+    ck_assert(disk_copy_must_yield(&copy));
+    disk_copy_end(&copy, &files, copy.written);
+    leave(20 * MIB);
+    ck_assert(!disk_space_runs_low(space) && !fits(MIB));
+    disk_disposable_deleted(&files);
+    leave(20 * MIB); /* the file system has not freed them yet */
+    ck_assert(!disk_space_runs_low(space) && !fits(MIB));
+    if (_i == 0) {
+        leave(120 * MIB);
+        ck_assert(!disk_space_is_returning(space) && fits(85 * MIB));
+        leave(20 * MIB); /* and they no longer hide other files */
+    } else {
+        sim_run_for(sim, 10 * SIM_S); /* a snapshot keeps them */
+    }
+    ck_assert_int_ne(disk_space_level(space), DISK_ROOM);
+}
+END_TEST
+
+START_TEST(test_copies__a_required_one_displaces_an_optional_one)
+{
+    struct disk_copy optional = {0}, repair = {0}, second = {0};
+    leave(120 * MIB);
+    ck_assert(disk_copy_reserve(&optional, space, DISK_OPTIONAL, 60 * MIB));
+    ck_assert(disk_copy_reserve(&repair, space, DISK_REQUIRED, 60 * MIB));
+    ck_assert(disk_copy_must_yield(&optional));
+    ck_assert(!disk_copy_must_yield(&repair));
+    ck_assert(!disk_copy_reserve(&second, space, DISK_REQUIRED, 60 * MIB));
+}
+END_TEST
+
+START_TEST(test_copies__one_that_stays_is_used_space_at_once)
+{
+    struct disk_copy move = {0};
+    leave(36 * MIB);
+    ck_assert(disk_copy_reserve(&move, space, DISK_REQUIRED, 26 * MIB));
+    ck_assert(disk_copy_may_stay(&move));
+    ck_assert(disk_copy_reserve(&move, space, DISK_REQUIRED, 27 * MIB));
+    ck_assert(!disk_copy_may_stay(&move));
+    disk_copy_wrote(&move, 20 * MIB);
+    disk_copy_end(&move, &(struct disk_disposable){0}, 0);
+    ck_assert_uint_eq(disk_space_unclaimed(space), 16 * MIB);
+}
+END_TEST
+
+/* A cache, or segments that a small copy has replaced. */
+START_TEST(test_copies__disposable_files_prevent_a_purge)
+{
+    struct disk_copy copy = {0};
+    struct disk_disposable files = {0};
+    leave(25 * MIB);
+    ck_assert(disk_space_needs_purge(space));
+    if (_i == 0) {
+        disk_disposable_set(&files, space, 10 * MIB);
+    } else {
+        ck_assert(disk_copy_reserve(&copy, space, DISK_OPTIONAL, MIB));
+        disk_copy_wrote(&copy, MIB);
+        disk_copy_end(&copy, &files, 11 * MIB);
+    }
+    sim_run_for(sim, 20 * SIM_S);
+    ck_assert(disk_space_runs_low(space) && !disk_space_needs_purge(space));
+    disk_disposable_deleted(&files);
+    ck_assert(!disk_space_needs_purge(space));
+    leave(36 * MIB);
+    leave(25 * MIB);
+    ck_assert(disk_space_needs_purge(space));
+}
+END_TEST
+
+START_TEST(test_disk_space__wal_growth_does_not_make_it_low)
+{
+    leave(35 * MIB);
+    ck_assert(disk_space_for_log(space, 5 * MIB));
+    ck_assert(!disk_space_for_log(space, 6 * MIB));
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("disk_space");
@@ -250,6 +375,14 @@ int main(void)
     tcase_add_test(tc, test_disk_space__none_is_without_end);
     tcase_add_test(tc,
                    test_disk_space__a_failing_check_is_logged_once_per_outage);
+    tcase_add_test(tc, test_copies__share_the_space_and_count_once);
+    tcase_add_loop_test(tc, test_copies__give_way_before_clients_lack_space, 0,
+                        2);
+    tcase_add_test(tc, test_copies__a_required_one_displaces_an_optional_one);
+    tcase_add_test(tc, test_copies__one_that_stays_is_used_space_at_once);
+    tcase_add_loop_test(tc, test_copies__disposable_files_prevent_a_purge, 0,
+                        2);
+    tcase_add_test(tc, test_disk_space__wal_growth_does_not_make_it_low);
     suite_add_tcase(s, tc);
     SRunner *sr = srunner_create(s);
     srunner_run_all(sr, CK_NORMAL);
