@@ -222,8 +222,10 @@ static void partition_free(struct partition *p)
     share_free(p);
     mirror_leader_free(p);
     aborted_free(&p->aborted);
+    recycle_free(p);
     segments_free(p);
     files_free(p);
+    space_waits_end(p);
     ring_free(&p->log.ring);
     mem_free(p->name);
     mem_free(p->dir);
@@ -332,6 +334,7 @@ void partition_stop_jobs(struct partition *p)
     repair_stop(p);
     refetch_stop(p);
     roll_stop(p);
+    space_waits_end(p);
 }
 
 static void partition_gone(struct partition *p)

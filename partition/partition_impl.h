@@ -15,6 +15,7 @@
 #include "partition/epoch.h"
 #include "partition/fetch.h"
 #include "partition/files/owner.h"
+#include "partition/files/space_wait.h"
 #include "partition/list.h"
 #include "partition/list_offset.h"
 #include "partition/load/load.h"
@@ -180,6 +181,7 @@ struct partition {
 
     /* files/ */
     struct file_owner files;
+    struct space_waits space_waits;
 
     /* load/ */
     struct replica_files_state stored;

@@ -49,6 +49,8 @@ struct relocating {
     uint64_t ticket; /* of that step, in the broker's rate limit */
     uint64_t until_ms;
     struct relocation *files;
+    struct disk_copy copy;             /* in the destination */
+    struct disk_disposable incomplete; /* the copy of a move that has failed */
     struct env_work work;
     struct env_timer timer;
     enum err status;
@@ -82,11 +84,20 @@ static void count(const struct relocating *m, int dir, int n)
 }
 
 /* ---- completion ---------------------------------------------------------- */
+/* The copy is the replica now, or is about to be deleted. */
+static void end_reservation(struct relocating *m)
+{
+    bool moved = m->files != NULL && m->files->counts;
+    disk_copy_end(&m->copy, &m->incomplete, moved ? 0 : m->copy.written);
+}
+
 static void end(struct relocating *m)
 {
     struct broker_shard *s = m->shard;
     bool moved = m->files != NULL && m->files->counts;
     count(m, moved ? m->from : m->to, -1);
+    end_reservation(m);
+    disk_disposable_deleted(&m->incomplete);
     env_timer_stop(&m->timer);
     DL_DELETE(s->relocating, m);
     if (m->files != NULL) {
@@ -158,11 +169,13 @@ static void work_done(struct env_work *work)
         return;
     }
     m->begun = true;
+    disk_copy_wrote(&m->copy, m->files->bytes);
     if (m->status != ERR_OK) {
         failed(m);
     }
     if (m->stage == FINISHING) {
         m->stage = OPENING;
+        end_reservation(m);
     }
     advance(m);
 }
@@ -193,6 +206,16 @@ static bool limit_allows_step(const struct relocating *m)
 }
 
 /* ---- stages -------------------------------------------------------------- */
+/* Unlike other copies, this one stays. So it may use only what clients may
+ * write, less the parts of other moves and repairs. */
+static bool reserve(struct relocating *m, uint64_t left)
+{
+    struct disk_space *space = data_dir(m->shard->broker->dirs, m->to)->space;
+    return disk_copy_reserve(&m->copy, space, DISK_REQUIRED,
+                             m->files->bytes + left) &&
+           disk_copy_may_stay(&m->copy);
+}
+
 static void plan(struct relocating *m, const struct shard_partition *sp)
 {
     struct data_dirs *dirs = m->shard->broker->dirs;
@@ -208,7 +231,7 @@ static void plan(struct relocating *m, const struct shard_partition *sp)
     }
     relocation_redo_rewritten(m->files, sp->partition);
     uint64_t left = relocation_plan(m->files, sp->partition);
-    if (!disk_space_fits(data_dir(dirs, m->to)->space, left)) {
+    if (!reserve(m, left)) {
         /* Fail the move, because filling the destination disk would block the
          * replicas on it. */
         m->status = ERR_NOSPACE;
@@ -228,6 +251,10 @@ static void copy(struct relocating *m)
         m->given_up = true; /* the replica was deleted, or its disk failed */
     } else if (m->files == NULL || m->files->at == m->files->n_files) {
         plan(m, sp);
+    } else if (disk_copy_must_yield(&m->copy) ||
+               !disk_copy_may_stay(&m->copy)) {
+        m->status = ERR_NOSPACE;
+        failed(m);
     }
     if (m->given_up || m->stage == LEAVING) {
         advance(m);
@@ -338,6 +365,7 @@ static void advance(struct relocating *m)
             relocation_release(sp->partition);
         }
         m->stage = CLEANING;
+        end_reservation(m);
         work_begin(m);
         return;
     }

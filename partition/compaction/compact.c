@@ -29,7 +29,7 @@ struct compact_output {
     struct side_entry gap; /* gone > 0: not yet written */
     struct batch_rewriter rewriter;
     bool changed;
-    bool dry; /* it has no files, and only tracks `changed` */
+    bool dry; /* it has no files, and only tracks `changed` and `bytes_at` */
 };
 
 /* ---- reading ------------------------------------------------------------- */
@@ -384,6 +384,7 @@ static enum err output_batch(struct compact_output *o, struct side_entry *e,
                              const uint8_t *batch)
 {
     if (o->dry) {
+        o->bytes_at += e->size + 2 * SIDE_SLOT; /* a gap may come first */
         return ERR_OK;
     }
     output_gap(o);
@@ -766,6 +767,31 @@ enum err compact_find_change(struct compact *c, bool *found, bool *done)
     return status == ERR_NOT_FOUND ? ERR_OK : status;
 }
 
+enum err compact_measure(struct compact *c, uint64_t *bytes, bool *done)
+{
+    struct source s = {.view = &c->view, .cursor = {.next = c->slot}};
+    struct compact_output dry = {.dry = true};
+    struct side_entry e;
+    const uint8_t *batch;
+    enum err status = segment_view_open(&c->view, true);
+    ASSERT(c->out == NULL);
+    c->out = &dry;
+    while (status == ERR_OK && s.bytes < COMPACT_STEP_BYTES) {
+        status = source_next(&s, &e, &batch);
+        if (status == ERR_OK && batch != NULL) {
+            status = copy_batch(c, &e, batch);
+        }
+    }
+    c->out = NULL;
+    batch_rewriter_free(&dry.rewriter);
+    c->slot = s.cursor.next;
+    c->bytes_read += s.bytes;
+    source_close(&s);
+    *bytes += dry.bytes_at;
+    *done = status == ERR_NOT_FOUND;
+    return *done ? ERR_OK : status;
+}
+
 /* All that is wanted of what a peer has is copied. */
 static bool copied_all(const struct compact *c)
 {
@@ -872,6 +898,12 @@ struct side_head compact_next_head(const struct compact *c)
 struct segment compact_result(const struct compact *c)
 {
     return c->out->segment;
+}
+
+uint64_t compact_written(const struct compact *c)
+{
+    const struct compact_output *o = c->out;
+    return o == NULL ? 0 : o->bytes_at + side_offset(o->slots_at);
 }
 
 bool compact_changed(const struct compact *c)

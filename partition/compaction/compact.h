@@ -121,6 +121,10 @@ MUST_USE enum err compact_find_linked(struct compact *c, bool *found,
 /* The same for a record below `log_start`. */
 MUST_USE enum err compact_find_deleted(struct compact *c, bool *found,
                                        bool *done);
+/* Adds to *bytes what compact_copy would write for the segment's next batches,
+ * or slightly more. Writes nothing. ERR_CORRUPT, ERR_IO. */
+MUST_USE enum err compact_measure(struct compact *c, uint64_t *bytes,
+                                  bool *done);
 /* Copies the next batches of the segment to the output, which is made at the
  * first call, with this base and generation. */
 MUST_USE enum err compact_copy(struct compact *c, kafka_offset base,
@@ -131,6 +135,8 @@ MUST_USE enum err compact_finish(struct compact *c);
 struct side_head compact_next_head(const struct compact *c);
 /* What the output holds so far. */
 struct segment compact_result(const struct compact *c);
+/* The size of the output's files; 0 if there is no output. */
+uint64_t compact_written(const struct compact *c);
 /* Did it become something else than its segments were? */
 bool compact_changed(const struct compact *c);
 /* Closes the output; `keep`: its files stay. */

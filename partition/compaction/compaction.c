@@ -10,6 +10,8 @@
  *   collect if the map is full: the records that it supersedes, into a set
  *   reuse   the map is emptied; then on with scan
  *   check   which segments up to the map's end have something to remove
+ *   measure how large the output will be, unless the disk has space for a full
+ *           copy. If the output does not fit either, the run ends and waits
  *   copy    those segments, and small ones, oldest first; some become one
  *   finish  the new files are durable (or discarded, if nothing was taken out)
  *   ready   waits until the list of closed segments may be replaced
@@ -19,7 +21,8 @@
  *
  * A crash before a switch leaves files that the list does not name, one behind
  * it those it no longer names; the next start removes both. What was begun is
- * given up when the list becomes another meanwhile (a transfer, retention). */
+ * given up when the list becomes another meanwhile (a transfer, retention), or
+ * when clients or a repair need its disk space. */
 #include "partition/compaction/compaction.h"
 
 #include <math.h>
@@ -36,6 +39,17 @@
 
 /* After a run that failed or got nowhere. */
 #define AGAIN_MS 60000
+/* The backoffs of a run that lacks space double this often, from AGAIN_MS. */
+#define DOUBLINGS_MAX 4
+/* The shortest time between two runs of a partition that lacks space. */
+#define SPACE_AGAIN_MS 1000
+/* How long a run waits for the space of the segments that it has replaced. */
+#define PAUSE_MS 100
+#define PAUSES_MAX 120
+/* Times the milliseconds since a partition's last run: below any real need. */
+#define RETRY_NEED 1e-30
+/* An empty index, and the partial last blocks of both files. */
+#define OUTPUT_BYTES_MIN (SIDE_SLOTS_AT + 2 * ENV_BLOCK_SIZE)
 /* Above any result of need(), because erasure has a deadline. */
 #define ERASURE_NEED 4
 /* The part of a run's memory for the set of superseded records. The map has the
@@ -44,6 +58,8 @@
 /* Far more keys than any memory holds. */
 #define KEYS_MAX ((int64_t)1 << 40)
 
+_Static_assert(SPACE_JOB_COMPACTION + 1 == COMPACTION_KINDS, "runs come first");
+
 enum phase {
     FIND,
     DECIDE,
@@ -51,6 +67,7 @@ enum phase {
     COLLECT,
     REUSE,
     CHECK,
+    MEASURE,
     COPY,
     DISCARD,
     FINISH,
@@ -66,6 +83,7 @@ struct compaction {
     struct env_work work;
     bool working; /* on a worker */
     bool stopped; /* another state was restored: it is given up */
+    enum space_job job;
     enum phase phase;
     struct compact c;
     struct segment *inputs; /* closed ones, as they were at the beginning */
@@ -78,6 +96,13 @@ struct compaction {
     struct aborted_search search;
     bool step_done, found, fits;
     enum err status;
+    /* disk space for the output */
+    struct disk_copy copy;
+    uint64_t measured; /* 0: its size is not known */
+    bool reserved, lacks_space;
+    bool measures_by_index;
+    struct env_timer pause;
+    int n_pauses;
     /* the switch */
     struct segment output;
     bool output_waits; /* its files are there and in no list */
@@ -185,6 +210,64 @@ static bool wants_frames(struct partition *p)
     return any;
 }
 
+static bool is_cautious(const struct partition *p, enum space_job job)
+{
+    return env_now_ms(p->env) < p->compaction.retries[job].cautious_until_ms;
+}
+
+/* Whether a run may start an output of this size. */
+static bool output_fits(const struct partition *p, enum space_job job,
+                        uint64_t bytes)
+{
+    return disk_copy_fits(partition_disk_space(p), DISK_OPTIONAL,
+                          is_cautious(p, job) ? 2 * bytes : bytes);
+}
+
+/* The priority of a run with this need. Runs that will probably lack space
+ * again get at most every other turn, if the shard has other work. */
+static double priority(struct partition *p, enum space_job job, double need)
+{
+    const struct compaction_retry *retry = &p->compaction.retries[job];
+    uint64_t bytes = space_wait_bytes(&p->space_waits, job);
+    uint64_t now = env_now_ms(p->env);
+    if (need == 0 || bytes == 0 || output_fits(p, job, bytes)) {
+        return need;
+    }
+    if (now < retry->again_ms &&
+        flush_log_start(&p->flush).v == retry->log_start.v) {
+        return 0;
+    }
+    return p->shard->compaction.lacked_space
+               ? RETRY_NEED * (double)(now + 1 - p->compaction.not_before_ms)
+               : need;
+}
+
+/* 0: the partition has no use for such a run. */
+static double need_of(struct partition *p, enum space_job job)
+{
+    if (job == SPACE_JOB_FRAMES) {
+        return wants_frames(p) ? INFINITY : 0;
+    }
+    if (job == SPACE_JOB_ERASURE) {
+        return erasure_wants_rewrite(p) ? ERASURE_NEED : 0;
+    }
+    return wants_compaction(p) ? need(p, env_expiry_time(p->env)) : 0;
+}
+
+/* Returns the priority of the partition's most urgent run; 0: it has none. */
+static double choose(struct partition *p, enum space_job *chosen)
+{
+    double most = 0;
+    for (enum space_job job = 0; job < COMPACTION_KINDS; job++) {
+        double n = priority(p, job, need_of(p, job));
+        if (n > most) {
+            most = n;
+            *chosen = job;
+        }
+    }
+    return most;
+}
+
 /* ---- begin and end ------------------------------------------------------- */
 struct producer_list {
     struct compact_producer *list;
@@ -221,14 +304,22 @@ static void take_producers(const struct partition *p, struct compact *c)
     c->n_producers = l.n;
 }
 
+static void pause_over(struct env_timer *timer)
+{
+    next(timer->arg);
+}
+
 /* Over the first `n` closed segments. */
-static struct compaction *compaction_new(struct partition *p, size_t n)
+static struct compaction *compaction_new(struct partition *p,
+                                         enum space_job job, size_t n)
 {
     struct compaction *k = mem_zalloc(sizeof *k);
     struct compact *c = &k->c;
     ASSERT(n > 0 && n <= segments_closed_count(&p->segments));
     ASSERT(p->compaction.run == NULL && p->shard->compaction.current == NULL);
     k->partition = p;
+    k->job = job;
+    env_timer_init(p->env, &k->pause, pause_over, k);
     k->n_inputs = n;
     k->inputs = mem_alloc(n * sizeof *k->inputs);
     memcpy(k->inputs, segments_closed(&p->segments), n * sizeof *k->inputs);
@@ -269,7 +360,8 @@ static void compaction_begin(struct partition *p, struct expiry_time now)
 {
     /* A tiered replica reports its compacted range as final otherwise. */
     ASSERT(p->config.cleanup_compact);
-    struct compaction *k = compaction_new(p, compactable(p, now));
+    struct compaction *k =
+        compaction_new(p, SPACE_JOB_COMPACTION, compactable(p, now));
     struct compact *c = &k->c;
     c->delete_retention_ms = p->config.delete_retention_ms;
     c->keeps_markers = p->config.keeps_markers;
@@ -289,8 +381,8 @@ static void compaction_begin(struct partition *p, struct expiry_time now)
 
 static void frames_begin(struct partition *p)
 {
-    struct compaction *k =
-        compaction_new(p, segments_closed_count(&p->segments));
+    struct compaction *k = compaction_new(p, SPACE_JOB_FRAMES,
+                                          segments_closed_count(&p->segments));
     k->c.frames_only = true;
     k->phase = FIND;
     next(k);
@@ -300,7 +392,9 @@ static void erasure_begin(struct partition *p)
 {
     /* Its compacted range may have been reported as final. */
     ASSERT(!p->config.tier.enabled);
-    struct compaction *k = compaction_new(p, 1);
+    struct compaction *k = compaction_new(p, SPACE_JOB_ERASURE, 1);
+    k->measures_by_index =
+        !p->compaction.retries[SPACE_JOB_ERASURE].underestimated;
     k->c.log_start = flush_log_start(&p->flush);
     take_producers(p, &k->c);
     k->phase = FIND;
@@ -318,6 +412,7 @@ struct leaving {
     struct partition *partition;
     struct compact c;
     struct compaction_grant memory;
+    struct disk_disposable output;
 };
 
 static void leaving_run(struct env_work *work)
@@ -332,6 +427,7 @@ static void leaving_done(struct env_work *work)
     struct leaving *l = work->arg;
     compaction_memory_give(l->partition->shard->options.compaction_memory,
                            &l->memory);
+    disk_disposable_deleted(&l->output);
     partition_unref(l->partition);
     mem_free(l);
 }
@@ -344,12 +440,23 @@ static void compaction_end(struct compaction *k)
            p->shard->compaction.current == p);
     if (k->output_waits) {
         segments_remove(p, &k->output, 1);
+        segments_end_copy(p, &k->copy, k->copy.written);
+    } else {
+        disk_copy_end(&k->copy, &l->output, k->copy.written);
     }
+    env_timer_stop(&k->pause);
     l->partition = p;
     l->c = k->c;
     l->memory = k->memory;
     bool further = k->phase == END && k->c.to.v > k->c.from.v;
-    if (k->status != ERR_OK || (!k->changed && !further && !k->c.frames_only)) {
+    if (k->phase == END) {
+        space_wait_set(p, k->job, 0);
+    }
+    p->shard->compaction.lacked_space = k->lacks_space;
+    if (k->lacks_space) {
+        partition_delay_compaction(p, SPACE_AGAIN_MS);
+    } else if (k->status != ERR_OK ||
+               (!k->changed && !further && !k->c.frames_only)) {
         p->compaction.not_before_ms = env_now_ms(p->env) + AGAIN_MS;
     }
     p->compaction.run = NULL;
@@ -428,6 +535,98 @@ static void decide(struct compaction *k)
     }
 }
 
+/* ---- disk space ---------------------------------------------------------- */
+static uint64_t backoff_ms(uint8_t *n)
+{
+    uint64_t ms = (uint64_t)AGAIN_MS << *n;
+    if (*n < DOUBLINGS_MAX) {
+        (*n)++;
+    }
+    return ms;
+}
+
+/* Ends the run, so that the shard's other partitions get their turns. */
+static void wait_for_space(struct compaction *k, uint64_t bytes)
+{
+    struct partition *p = k->partition;
+    struct compaction_retry *retry = &p->compaction.retries[k->job];
+    retry->again_ms = env_now_ms(p->env) + backoff_ms(&retry->n_waits);
+    retry->log_start =
+        is_erasure(k) ? k->c.log_start : flush_log_start(&p->flush);
+    space_wait_set(p, k->job, bytes);
+    k->lacks_space = true;
+    give_up(k, ERR_OK);
+}
+
+static void give_way(struct compaction *k)
+{
+    struct partition *p = k->partition;
+    struct compaction_retry *retry = &p->compaction.retries[k->job];
+    uint64_t written = k->copy.written + OUTPUT_BYTES_MIN;
+    retry->cautious_until_ms =
+        env_now_ms(p->env) + backoff_ms(&retry->n_yields);
+    retry->underestimated |= k->copy.written > k->measured;
+    wait_for_space(k, k->measured > written ? k->measured : written);
+}
+
+static bool reserve(struct compaction *k, uint64_t bytes)
+{
+    return disk_copy_reserve(&k->copy, partition_disk_space(k->partition),
+                             DISK_OPTIONAL, bytes);
+}
+
+static uint64_t full_copy_bytes(const struct compaction *k, size_t i)
+{
+    return segments_file_bytes(&k->inputs[i], 1) + 2 * ENV_BLOCK_SIZE;
+}
+
+/* Reserves the space for an output of input `at`. False: the run goes on in
+ * another way, or has ended. */
+static bool reserve_output(struct compaction *k)
+{
+    struct partition *p = k->partition;
+    bool known = k->measured > 0;
+    uint64_t bytes = known ? k->measured : full_copy_bytes(k, k->at);
+    if ((known || !is_erasure(k)) && output_fits(p, k->job, bytes) &&
+        reserve(k, bytes)) {
+        space_wait_set(p, k->job, 0);
+        k->reserved = true;
+        return true;
+    }
+    if (!known) {
+        k->phase = MEASURE;
+        k->measured = OUTPUT_BYTES_MIN;
+        next(k);
+    } else if (k->changed && k->n_pauses++ < PAUSES_MAX &&
+               disk_space_is_returning(partition_disk_space(p))) {
+        env_timer_start(&k->pause, PAUSE_MS);
+    } else {
+        wait_for_space(k, bytes);
+    }
+    return false;
+}
+
+/* The size of what follows the log start, without reading it. Transaction
+ * markers before the log start stay too, and are not counted. */
+static enum err measure_by_index(struct compact *c, uint64_t *bytes)
+{
+    const struct segment *s = &c->view.segment;
+    struct side_entry e;
+    uint64_t slot;
+    enum err status = segment_view_open(&c->view, true);
+    if (status != ERR_OK) {
+        return status;
+    }
+    status = segment_find_offset(&c->view, c->log_start, &slot, &e);
+    if (status == ERR_OK && (e.position > s->bytes || slot > s->slots)) {
+        return ERR_CORRUPT;
+    }
+    if (status == ERR_OK) {
+        *bytes += s->bytes - e.position + (s->slots - slot) * SIDE_SLOT;
+    }
+    return status == ERR_NOT_FOUND ? ERR_OK : status;
+}
+
 /* ---- steps --------------------------------------------------------------- */
 static void work_run(struct env_work *work)
 {
@@ -450,6 +649,12 @@ static void work_run(struct env_work *work)
             break;
         case CHECK:
             k->status = compact_find_change(c, &k->found, &k->step_done);
+            break;
+        case MEASURE:
+            k->step_done = true;
+            k->status = k->measures_by_index
+                            ? measure_by_index(c, &k->measured)
+                            : compact_measure(c, &k->measured, &k->step_done);
             break;
         case COPY:
             k->status = compact_copy(c, k->inputs[k->first].base, k->generation,
@@ -484,7 +689,7 @@ static void submit(struct compaction *k)
     k->working = true;
     partition_ref(k->partition);
     if (k->phase == FIND || k->phase == SCAN || k->phase == COLLECT ||
-        k->phase == CHECK || k->phase == COPY) {
+        k->phase == CHECK || k->phase == MEASURE || k->phase == COPY) {
         partition_step(k->partition, IO_COMPACT, &k->work, work_run, work_done,
                        k);
     } else {
@@ -513,6 +718,9 @@ static void copy_begin(struct compaction *k)
     k->phase = COPY;
     k->first = k->at;
     k->c.slot = 0;
+    k->measured = 0;
+    k->n_pauses = 0;
+    k->reserved = false;
     k->generation = segments_new_generation(&k->partition->segments);
     next(k);
 }
@@ -653,11 +861,14 @@ static void copy_next(struct compaction *k)
            (is_deleted(k, k->at) || stays(k, k->at))) {
         k->bytes_after += k->inputs[k->at].bytes;
         k->first = ++k->at;
+        k->measured = 0;
     }
     if (!copy_wanted(k, k->at)) {
         k->phase = MARK;
         next(k);
-    } else if (!read_step(k)) {
+    } else if (disk_copy_must_yield(&k->copy)) {
+        give_way(k);
+    } else if ((k->reserved || reserve_output(k)) && !read_step(k)) {
         give_up(k, ERR_OK); /* retention took it: the next run goes on */
     }
 }
@@ -669,7 +880,9 @@ static void copied(struct compaction *k)
     struct segment out = compact_result(&k->c);
     advance(k);
     if (k->at - k->first < LIMIT_COMPACTION_SEGMENTS &&
-        joins(k, k->at, out.bytes)) {
+        joins(k, k->at, out.bytes) &&
+        reserve(k, segments_file_bytes(&out, 1) + full_copy_bytes(k, k->at))) {
+        k->measured = 0;
         next(k);
         return;
     }
@@ -767,6 +980,9 @@ static void switched(struct compaction *k)
     k->phase = RETIRE;
     k->output_waits = false;
     segments_retire(p, old, n, "compaction");
+    segments_end_copy(p, &k->copy,
+                      segments_file_bytes(k->inputs + k->first, n));
+    p->compaction.retries[k->job] = (struct compaction_retry){0};
     next(k);
 }
 
@@ -840,6 +1056,11 @@ static void next(struct compaction *k)
         case CHECK:
             check_next(k);
             break;
+        case MEASURE:
+            if (!read_step(k)) {
+                give_up(k, ERR_OK); /* retention took it */
+            }
+            break;
         case COPY:
             copy_next(k);
             break;
@@ -911,6 +1132,13 @@ static void step_done(struct compaction *k)
         case CHECK:
             checked(k);
             break;
+        case MEASURE:
+            if (k->step_done) {
+                k->phase = COPY;
+                k->c.slot = 0;
+            }
+            next(k);
+            break;
         case COPY:
             if (k->step_done) {
                 copied(k);
@@ -924,6 +1152,7 @@ static void step_done(struct compaction *k)
             next(k);
             break;
         case DISCARD:
+            segments_end_copy(k->partition, &k->copy, k->copy.written);
             k->phase = RETIRE;
             next(k);
             break;
@@ -948,6 +1177,11 @@ static void work_done(struct env_work *work)
     ASSERT(k->working && p->compaction.run == k);
     k->working = false;
     k->status = partition_view_end(p, &k->c.view, k->status);
+    if (k->phase == COPY) {
+        disk_copy_wrote(&k->copy, compact_written(&k->c));
+    } else if (k->phase == FINISH) {
+        disk_copy_wrote(&k->copy, segments_file_bytes(&k->output, 1));
+    }
     if (k->phase == SWITCH || k->phase == MARK) {
         files_release(p, JOB_COMPACTION_SWITCH);
         segments_written(p, k->status);
@@ -985,20 +1219,31 @@ void compaction_stop(struct partition *p)
     }
 }
 
+bool compaction_waits_for_space(const struct partition *p)
+{
+    return space_wait_bytes(&p->space_waits, SPACE_JOB_ERASURE) > 0 ||
+           space_wait_bytes(&p->space_waits, SPACE_JOB_COMPACTION) > 0;
+}
+
+static void end_needless_waits(struct partition *p)
+{
+    for (enum space_job job = 0; job < COMPACTION_KINDS; job++) {
+        if (space_wait_bytes(&p->space_waits, job) > 0 &&
+            need_of(p, job) == 0) {
+            space_wait_set(p, job, 0);
+        }
+    }
+}
+
 void compaction_look(struct partition *p)
 {
     struct partition_shard *shard = p->shard;
-    double n = 0;
+    enum space_job job;
+    end_needless_waits(p);
     if (shard->compaction.current != NULL || !may_begin(p)) {
         return;
     }
-    if (wants_frames(p)) {
-        n = INFINITY; /* before anything else */
-    } else if (erasure_wants_rewrite(p)) {
-        n = ERASURE_NEED;
-    } else if (wants_compaction(p)) {
-        n = need(p, env_expiry_time(p->env));
-    }
+    double n = choose(p, &job);
     if (n > shard->compaction.dirtiest_need) {
         shard->compaction.dirtiest = p;
         shard->compaction.dirtiest_need = n;
@@ -1008,17 +1253,20 @@ void compaction_look(struct partition *p)
 void compaction_consider(struct partition_shard *shard)
 {
     struct partition *most = shard->compaction.dirtiest;
+    enum space_job job = SPACE_JOB_COMPACTION;
     shard->compaction.dirtiest = NULL;
     shard->compaction.dirtiest_need = 0;
-    if (shard->compaction.current == NULL && most != NULL && may_begin(most)) {
-        struct expiry_time now = env_expiry_time(most->env);
-        if (wants_frames(most)) {
-            frames_begin(most);
-        } else if (erasure_wants_rewrite(most)) {
-            erasure_begin(most);
-        } else if (wants_compaction(most) && need(most, now) > 0) {
-            compaction_begin(most, now);
-        }
+    if (shard->compaction.current != NULL || most == NULL || !may_begin(most) ||
+        choose(most, &job) == 0) {
+        return;
+    }
+    struct expiry_time now = env_expiry_time(most->env);
+    if (job == SPACE_JOB_FRAMES) {
+        frames_begin(most);
+    } else if (job == SPACE_JOB_ERASURE) {
+        erasure_begin(most);
+    } else if (need(most, now) > 0) {
+        compaction_begin(most, now);
     }
 }
 
@@ -1034,7 +1282,7 @@ void compaction_check(const struct partition *p)
 {
     const struct compaction *k = p->compaction.run;
     ASSERT(k == NULL || p->shard->compaction.current == p);
-    ASSERT(k == NULL || k->working ||
+    ASSERT(k == NULL || k->working || env_timer_running(&k->pause) ||
            files_is_waiting(&p->files, JOB_COMPACTION_SWITCH) ||
            files_is_waiting(&p->files, JOB_COMPACTION_OUTPUT));
 }

@@ -34,6 +34,7 @@ struct partition *load_copy_new(const struct partition *p)
         .log_is_intact = g != NULL && group_log_is_intact(g),
         .is_alone = g != NULL && group_is_alone(g),
         .may_lose = g != NULL && group_level(g) >= LEVEL_RECOVERY,
+        .space = partition_disk_space(p),
         .now_ms = env_now_ms(p->env)};
     prng_seed(&copy->load.prng, env_random(p->env));
     load_copy_set_state(copy, &p->flush.state, p->log.start, &p->tier.list);

@@ -11,6 +11,7 @@
 #include "partition/storage/segment.h"
 #include "partition/tier/tier_list.h"
 
+struct disk_space;
 struct partition;
 
 /* Only in a copy: what its worker cannot ask the shard, and what it found. */
@@ -18,6 +19,7 @@ struct load_facts {
     bool has_group; /* the WAL or the checkpoint knows the replica */
     bool log_is_intact, is_alone;
     bool may_lose; /* the feature level allows a rebuild that is not exact */
+    struct disk_space *space;
     uint64_t now_ms;
     struct prng prng;
     uint64_t active_file_bytes;

@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/crc32c.h"
+#include "base/env/disk_space.h"
 #include "base/env/stored_file.h"
 #include "base/limits.h"
 #include "base/log/log.h"
@@ -657,6 +658,25 @@ static void replace_index(struct rebuild *b)
              job->name, to);
 }
 
+/* The rebuild is one step, so it cannot give way once it has begun. */
+static void replace_index_if_it_fits(struct rebuild *b)
+{
+    struct disk_copy copy = {0};
+    struct disk_disposable old = {0};
+    uint64_t slots =
+        b->segment->slots > 0 ? b->segment->slots : b->old.segment.slots + 1;
+    uint64_t bytes = side_offset(slots);
+    if (!disk_copy_reserve(&copy, b->job->space, DISK_REQUIRED, bytes)) {
+        b->job->lacking_bytes = bytes;
+        b->status = ERR_NOSPACE;
+        return;
+    }
+    replace_index(b);
+    disk_copy_wrote(&copy, bytes);
+    disk_copy_end(&copy, &old, bytes);
+    disk_disposable_deleted(&old);
+}
+
 static bool open_old_files(struct rebuild *b)
 {
     const struct segment *s = b->segment;
@@ -698,7 +718,7 @@ static enum err rebuild_segment(struct index_rebuild *job, size_t i)
         find_end(&b);
         if ((job->checks_batches || !has_head || !slots_are_intact(&b)) &&
             b.status == ERR_OK) {
-            replace_index(&b);
+            replace_index_if_it_fits(&b);
         }
     }
     if (b.transactions.producers != NULL) {

@@ -15,6 +15,7 @@
 
 struct index_rebuild {
     struct env *env;
+    struct disk_space *space;
     const char *dir, *name;
     struct partition_id group;
     /* The active segment is last. For a segment with 0 slots, the rebuild fills
@@ -33,12 +34,14 @@ struct index_rebuild {
     /* Result: the files of the segments from `i` up to this one, exclusive, may
      * have been replaced. */
     size_t changed_end;
+    /* Result: the size of a new index for which the disk has no space. */
+    uint64_t lacking_bytes;
 };
 
 /* Rebuilds the index of segment `i` if necessary. Returns ERR_CORRUPT, and
  * leaves the index unchanged, if `mode` forbids the necessary repair or the
  * files contradict each other. Foreign files are first moved out of the way
- * (foreign_segment.h). */
+ * (foreign_segment.h). Returns ERR_NOSPACE if the new index does not fit. */
 MUST_USE enum err index_rebuild(struct index_rebuild *job, size_t i);
 
 #endif

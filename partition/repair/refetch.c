@@ -10,6 +10,9 @@
  *   switch   the new segments' heads, then the new list: from here on they
  *            count; the old ones go when their last reader is done
  *
+ * The received files and the new segments need disk space beside ours. Without
+ * it, or when clients need it, the refetch ends and the repair is tried later.
+ *
  * A peer that does not have it, or has damage in it too, is followed by the
  * next one. A crash before the switch leaves files that no list names.
  *
@@ -39,6 +42,9 @@
 
 /* Segments of a peer over one range: as many as a transfer can name. */
 #define SEGMENTS_MAX (CATCHUP_MANIFEST_MAX / 64)
+/* More than any disk holds. Keeps the sum of a peer's sizes from overflowing.
+ */
+#define SEGMENT_BYTES_MAX (UINT64_MAX / 4 / SEGMENTS_MAX)
 
 enum phase { BEGIN, ASK, RECEIVE, ASK_AGAIN, COPY, FINISH, READY, SWITCH };
 
@@ -81,6 +87,11 @@ struct refetch {
     bool side;              /* its side file is being received, else the log */
     uint64_t offset;
     struct buffer bytes;
+    /* disk space */
+    struct disk_copy space;
+    uint64_t received;
+    uint64_t lacking; /* the least that a peer's copy needs; 0: one fits */
+    struct disk_disposable unfinished;
     /* the copy */
     struct compact c;
     uint32_t generation;
@@ -107,6 +118,7 @@ static void leave_done(struct env_work *work)
     struct refetch *r = work->arg;
     struct partition *p = r->partition;
     ASSERT(p->refetch.job == r && p->shard->refetch.current == p);
+    disk_disposable_deleted(&r->unfinished);
     p->refetch.job = NULL;
     files_release(p, JOB_REFETCH);
     p->shard->refetch.current = NULL;
@@ -131,6 +143,12 @@ static void forget_files(struct refetch *r)
         segments_remove(p, &r->outputs[i].segment, 1);
     }
     r->n_theirs = r->n_outputs = 0;
+    r->received = 0;
+    if (r->c.out != NULL) { /* leave_run deletes it */
+        disk_copy_end(&r->space, &r->unfinished, r->space.written);
+    } else {
+        segments_end_copy(p, &r->space, r->space.written);
+    }
 }
 
 static void leave(struct refetch *r)
@@ -142,10 +160,22 @@ static void leave(struct refetch *r)
     partition_work(r->partition->env, &r->work, leave_run, leave_done, r);
 }
 
+static void wait_for_space(struct refetch *r, uint64_t bytes)
+{
+    space_wait_set(r->partition, SPACE_JOB_REFETCH, bytes);
+    repair_again(r->partition, r->damaged.segment.base);
+    leave(r);
+}
+
 static void give_up(struct refetch *r, enum err why)
 {
     struct partition *p = r->partition;
+    if (!partition_is_closed(p) && r->lacking > 0) {
+        wait_for_space(r, r->lacking);
+        return;
+    }
     if (!partition_is_closed(p)) {
+        space_wait_set(p, SPACE_JOB_REFETCH, 0);
         repair_again(p, r->damaged.segment.base);
     }
     if (!partition_is_closed(p) && segments_have_file(p, &r->damaged.segment)) {
@@ -420,10 +450,29 @@ static bool compacted_somewhere(const struct refetch *r)
     return found;
 }
 
+/* Each of their segments is written twice: as received, and as checked. */
+static bool reserve(struct refetch *r)
+{
+    struct partition *p = r->partition;
+    uint64_t needed = 0;
+    for (size_t i = 0; i < r->at; i++) {
+        uint64_t bytes = segments_file_bytes(&r->told[i].segment, 1);
+        needed += 2 * (bytes < SEGMENT_BYTES_MAX ? bytes : SEGMENT_BYTES_MAX);
+    }
+    if (disk_copy_reserve(&r->space, partition_disk_space(p), DISK_REQUIRED,
+                          needed)) {
+        space_wait_set(p, SPACE_JOB_REFETCH, 0);
+        r->lacking = 0;
+    } else if (r->lacking == 0 || needed < r->lacking) {
+        r->lacking = needed;
+    }
+    return r->lacking == 0;
+}
+
 static void receive_begin(struct refetch *r)
 {
     struct partition *p = r->partition;
-    if (!compacted_somewhere(r)) {
+    if (!compacted_somewhere(r) || !reserve(r)) {
         peer_next(r);
         return;
     }
@@ -674,7 +723,11 @@ static void switched(struct refetch *r)
     segments_set_frames_good(&p->segments, false); /* a peer's may be older */
     r->list = NULL;
     r->n_outputs = 0; /* they stay */
+    uint64_t obsolete = segments_file_bytes(old, n) + r->received;
     segments_retire(p, old, n, "a repair");
+    segments_remove(p, r->theirs, r->n_theirs);
+    r->n_theirs = 0;
+    segments_end_copy(p, &r->space, obsolete);
     repair_succeeded(p);
     log_info("partition",
              "%s: segment %lld was corrupt; replaced offsets %lld to %lld with "
@@ -689,6 +742,11 @@ static void next(struct refetch *r)
 {
     if (partition_is_closed(r->partition)) {
         leave(r);
+        return;
+    }
+    if ((r->phase == RECEIVE || r->phase == COPY) &&
+        disk_copy_must_yield(&r->space)) {
+        wait_for_space(r, r->space.reserved);
         return;
     }
     switch (r->phase) {
@@ -752,12 +810,23 @@ static void step_done(struct refetch *r)
     }
 }
 
+static void report_written(struct refetch *r)
+{
+    r->received += r->phase == RECEIVE ? r->bytes.size : 0;
+    uint64_t bytes = r->received + compact_written(&r->c);
+    for (size_t i = 0; i < r->n_outputs; i++) {
+        bytes += segments_file_bytes(&r->outputs[i].segment, 1);
+    }
+    disk_copy_wrote(&r->space, bytes);
+}
+
 static void work_done(struct env_work *work)
 {
     struct refetch *r = work->arg;
     struct partition *p = r->partition;
     ASSERT(r->working && p->refetch.job == r);
     r->working = false;
+    report_written(r);
     if (r->phase == SWITCH) {
         files_release(p, JOB_REFETCH_SWITCH);
         segments_written(p, r->status);

@@ -982,6 +982,7 @@ static void rebuild_done(struct env_work *work)
         repair_free(r);
         return;
     }
+    space_wait_set(p, SPACE_JOB_INDEX, r->rebuild.lacking_bytes);
     if (r->status != ERR_CORRUPT ||
         r->rebuild.state.aborted_slot != flush_state(&p->flush)->aborted_slot) {
         flush_index_rebuilt(p, r->rebuild.state.aborted_slot);

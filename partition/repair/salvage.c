@@ -25,6 +25,7 @@ static struct index_rebuild job_of(const struct partition *p,
                                    enum salvage_mode mode)
 {
     struct index_rebuild job = {.env = p->env,
+                                .space = p->load.space,
                                 .dir = p->dir,
                                 .name = p->name,
                                 .group = p->id,
@@ -41,7 +42,9 @@ struct index_rebuild salvage_job(const struct partition *p,
 {
     const struct group *g = raft_host_find(p->shard->options.host, &p->id);
     bool may_lose = g != NULL && group_level(g) >= LEVEL_RECOVERY;
-    return job_of(p, may_lose ? mode : SALVAGE_EXACT);
+    struct index_rebuild job = job_of(p, may_lose ? mode : SALVAGE_EXACT);
+    job.space = partition_disk_space(p);
+    return job;
 }
 
 struct listing {

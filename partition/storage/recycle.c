@@ -17,7 +17,7 @@ struct recycle_job {
     struct partition *partition;
     kafka_offset base;
     uint32_t era;
-    uint64_t size; /* to which the active segment is cut */
+    uint64_t size; /* of a new spare, or to which the active segment is cut */
     enum err status;
 };
 
@@ -52,6 +52,22 @@ static bool may_be_open(struct partition *p, const struct segment *s)
 {
     return !files_available(p, JOB_RECYCLE) ||
            segments_may_be_viewed(&p->segments, s);
+}
+
+/* Spares must not cause the purge of a deleted topic. */
+static void report_size(struct partition *p)
+{
+    struct recycling *r = &p->recycling;
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; i < r->n_spares; i++) {
+        bytes += r->spares[i].bytes;
+    }
+    disk_disposable_set(&r->size, partition_disk_space(p), bytes);
+}
+
+void recycle_free(struct partition *p)
+{
+    disk_disposable_deleted(&p->recycling.size);
 }
 
 /* ---- removing spares ----------------------------------------------------- */
@@ -110,7 +126,9 @@ static void keep_done(struct env_work *work)
     if (job->status == ERR_OK && job->era == r->era) {
         ASSERT(files_still_allow(&p->files, JOB_KEEP_SPARES));
         r->spares[r->n_spares++] = (struct spare_file){
-            job->base, env_now_ms(p->env) + p->shard->options.recycle_ms};
+            job->base, env_now_ms(p->env) + p->shard->options.recycle_ms,
+            job->size};
+        report_size(p);
     } else {
         spare_remove(p, job->base);
     }
@@ -147,7 +165,8 @@ void recycle_take(struct partition *p, const struct segment *s)
     file_cache_forget(p->shard->files, p->number, s->base.v);
     files_acquire(p, JOB_RECYCLE);
     job_submit(
-        (struct recycle_job){.partition = p, .base = s->base, .era = r->era},
+        (struct recycle_job){
+            .partition = p, .base = s->base, .era = r->era, .size = s->bytes},
         keep_run, keep_done);
 }
 
@@ -170,6 +189,7 @@ void recycle_flush_begins(struct partition *p, struct settle *s)
         s->has_spare = r->has_excess = true;
         s->spare = newest->base;
         r->excess_until_ms = newest->until_ms;
+        report_size(p);
     }
 }
 
@@ -259,6 +279,7 @@ void recycle_maintain(struct partition *p)
         r->n_spares--;
         memmove(r->spares, r->spares + 1, r->n_spares * sizeof r->spares[0]);
     }
+    report_size(p);
     if (r->has_excess && now >= r->excess_until_ms) {
         cut_excess(p);
     }

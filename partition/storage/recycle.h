@@ -9,6 +9,7 @@
 #ifndef PARTITION_STORAGE_RECYCLE_H
 #define PARTITION_STORAGE_RECYCLE_H
 
+#include "base/env/disk_space.h"
 #include "partition/partition.h"
 #include "partition/storage/segment.h"
 
@@ -17,11 +18,12 @@
 struct recycling {
     struct spare_file {
         kafka_offset base; /* of the deleted segment, which names the file */
-        uint64_t until_ms;
+        uint64_t until_ms, bytes;
     } spares[RECYCLE_SPARES_MAX]; /* oldest first */
     uint32_t n_spares;
-    uint32_t n_pending; /* files that workers are renaming to spares */
-    uint32_t era;       /* changes when all spares are given up */
+    struct disk_disposable size; /* of the spares */
+    uint32_t n_pending;          /* files that workers are renaming to spares */
+    uint32_t era;                /* changes when all spares are given up */
     /* Until this time, the partition has rolled recently enough to recycle. */
     uint64_t busy_until_ms;
     uint64_t paused_until_ms;
@@ -46,5 +48,6 @@ void recycle_pause(struct partition *p);
 void recycle_found_excess(struct partition *p);
 /* Removes the old bytes that may no longer be kept. */
 void recycle_maintain(struct partition *p);
+void recycle_free(struct partition *p);
 
 #endif

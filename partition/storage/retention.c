@@ -605,6 +605,7 @@ static void maintain(struct partition *p)
         future_timestamps_check(p);
         leftovers_maintain(p);
         corruption_maintain(p);
+        space_waits_maintain(p);
         compaction_look(p);
         recycle_maintain(p);
     }

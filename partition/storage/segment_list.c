@@ -55,6 +55,15 @@ bool segments_have_file(const struct partition *p, const struct segment *s)
     return ours.base.v == s->base.v && ours.generation == s->generation;
 }
 
+uint64_t segments_file_bytes(const struct segment *segments, size_t n)
+{
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < n; i++) {
+        bytes += segments[i].bytes + side_offset(segments[i].slots);
+    }
+    return bytes;
+}
+
 size_t segments_listed_at(const struct partition *p, const struct segment *s)
 {
     size_t i = 0;
@@ -203,9 +212,24 @@ void segments_removal_begins(struct partition *p)
     files_acquire(p, JOB_REMOVE);
 }
 
+static void report_if_deleted(struct partition *p)
+{
+    if (!files_in_use(&p->files, FILES_REMOVE)) {
+        disk_disposable_deleted(&p->segments.disposable);
+    }
+}
+
 void segments_removal_ended(struct partition *p)
 {
     files_release(p, JOB_REMOVE);
+    report_if_deleted(p);
+}
+
+void segments_end_copy(struct partition *p, struct disk_copy *copy,
+                       uint64_t bytes)
+{
+    disk_copy_end(copy, &p->segments.disposable, bytes);
+    report_if_deleted(p);
 }
 
 static void removal_run(struct env_work *work)
@@ -387,6 +411,7 @@ void segments_free(struct partition *p)
 {
     ASSERT(p->segments.views == 0);
     mem_free(p->segments.closed);
+    disk_disposable_deleted(&p->segments.disposable);
 }
 
 /* ---- invariants ---------------------------------------------------------- */

@@ -9,6 +9,7 @@
 #ifndef PARTITION_STORAGE_SEGMENT_LIST_H
 #define PARTITION_STORAGE_SEGMENT_LIST_H
 
+#include "base/env/disk_space.h"
 #include "partition/partition.h"
 #include "partition/storage/segment.h"
 
@@ -18,6 +19,8 @@ struct segment_list {
     kafka_offset compacted;  /* below this, each key has at most one record */
     uint32_t era, reset_era; /* now, and after the last segments_reset */
     uint32_t views;
+    /* What copies have left behind, until no file is being removed. */
+    struct disk_disposable disposable;
     const struct segment_view *long_view; /* one of them, or NULL */
     /* The generation (part of the file name) for the next segment files that
      * replace existing files. */
@@ -76,6 +79,8 @@ size_t partition_segment_find(const struct partition *p, kafka_offset offset);
 bool segment_same(const struct segment *a, const struct segment *b);
 /* Whether a segment, closed or active, has this base and generation. */
 bool segments_have_file(const struct partition *p, const struct segment *s);
+/* The size of these segments' files. */
+uint64_t segments_file_bytes(const struct segment *segments, size_t n);
 /* The position of `s` among the closed segments; the number of closed segments
  * if `s` is no longer listed. */
 size_t segments_listed_at(const struct partition *p, const struct segment *s);
@@ -128,6 +133,11 @@ void segments_adopt(struct partition *p, struct segment *list, size_t n,
  * the job in the log. */
 void segments_retire(struct partition *p, struct segment *segments, size_t n,
                      const char *cause);
+
+/* Ends a copy's reservation. Call after segments_retire or segments_remove,
+ * with the size of the files that they got. */
+void segments_end_copy(struct partition *p, struct disk_copy *copy,
+                       uint64_t bytes);
 
 void segments_init(struct partition *p);
 /* Empties the list before another state is restored. */

@@ -72,6 +72,8 @@ struct transfer {
     uint64_t offered_index;   /* the highest so far */
     uint64_t allowance; /* bytes beyond the rate limits; see allow_growth */
     uint64_t deficit;   /* see DEFICIT_MAX */
+    struct disk_disposable
+        replaced; /* local segments that the switch deletes */
     struct rpc_call ask;
     struct fetch fetches[FETCHES];
 };
@@ -139,6 +141,7 @@ static void transfer_free(struct transfer *t)
     DL_DELETE(host->catchup.receiving, t);
     host->catchup.n_receiving--;
     t->g->catchup.transfer = NULL;
+    disk_disposable_deleted(&t->replaced);
     mem_free(t->config.data);
     mem_free(t);
 }
@@ -182,6 +185,7 @@ void catchup_group_closing(struct group *g)
 {
     struct transfer *t = g->catchup.transfer;
 
+    disk_wait_set(&g->catchup.space_wait, NULL, 0);
     if (t == NULL)
         return;
     transfer_end(t, "the replica was closed");
@@ -191,6 +195,8 @@ void catchup_round_over(struct group *g)
 {
     struct transfer *t = g->catchup.transfer;
 
+    if (g->settled >= g->catchup.space_index) /* it caught up by entries */
+        disk_wait_set(&g->catchup.space_wait, NULL, 0);
     if (t != NULL && t->state == T_END)
         transfer_end(t, "");
     else if (t != NULL && t->state == T_ASK)
@@ -588,6 +594,38 @@ static bool fits_on_disk(const struct transfer *t)
     return needed <= disk_space_spare(space, true);
 }
 
+/* The leader's next offer tries again. */
+static void wait_for_space(struct transfer *t)
+{
+    struct group *g = t->g;
+    char topic[UUID_TEXT_SIZE];
+
+    g->catchup.space_index = t->index;
+    if (disk_wait_set(&g->catchup.space_wait, group_space(g), bytes_left(t))) {
+        uuid_format(&g->creation.id.topic, topic);
+        log_warn(
+            "catchup",
+            "a state transfer waits for disk space; trim or delete topics, "
+            "or enlarge the disk topic=%s partition=%d bytes_needed=%llu "
+            "bytes_available=%llu",
+            topic, g->creation.id.partition, (unsigned long long)bytes_left(t),
+            (unsigned long long)disk_space_unclaimed(group_space(g)));
+    }
+    transfer_end(t, "not enough free disk space");
+}
+
+/* The received bytes stay, so they count like unflushed records. */
+static void reserve_space(struct transfer *t)
+{
+    struct group *g = t->g;
+
+    disk_wait_set(&g->catchup.space_wait, NULL, 0);
+    disk_space_take(group_space(g), g->host->options.shard, bytes_left(t));
+    if (ops_of(t)->receive_frees != NULL)
+        disk_disposable_set(&t->replaced, group_space(g),
+                            ops_of(t)->receive_frees(g->sm));
+}
+
 static void manifest_arrived(struct transfer *t, const uint8_t *body,
                              size_t size)
 {
@@ -623,10 +661,10 @@ static void manifest_arrived(struct transfer *t, const uint8_t *body,
     }
     t->state = T_FETCH;
     if (!fits_on_disk(t)) {
-        transfer_end(t, "not enough free disk space");
+        wait_for_space(t);
         return;
     }
-    disk_space_take(group_space(g), g->host->options.shard, bytes_left(t));
+    reserve_space(t);
     if (!t->told)
         transfer_say(t, "started",
                      "the replica needs entries that the leader no longer has "

@@ -8,6 +8,7 @@
 #ifndef RAFT_RECOVERY_CATCHUP_IMPL_H
 #define RAFT_RECOVERY_CATCHUP_IMPL_H
 
+#include "base/env/disk_space.h"
 #include "raft/recovery/catchup.h"
 #include "raft/peer/message.h"
 
@@ -20,6 +21,8 @@ struct group_catchup {
     uint64_t again_ms;         /* no new transfer begins before then */
     uint64_t suspect;      /* the file in which the last one found corruption */
     uint64_t cut_position; /* in the WAL, of a truncation before the switch */
+    struct disk_wait space_wait; /* for the state at `space_index` */
+    uint64_t space_index;
     /* as leader */
     uint64_t lease_until_ms; /* a follower reads until then; 0: none does */
     uint32_t jobs;           /* of either side, with worker threads */

@@ -23,6 +23,7 @@
 struct tier_spill {
     struct env_file *file; /* NULL until the first write */
     uint64_t created_ms;
+    struct disk_disposable size; /* of the file */
     struct env_work work;
     struct partition *partition; /* referenced by the work */
     /* The write in progress, and its results. */
@@ -76,6 +77,7 @@ static void close_run(struct env_work *work)
 static void close_done(struct env_work *work)
 {
     struct tier_spill *s = work->arg;
+    disk_disposable_deleted(&s->size);
     partition_unref(s->partition);
     mem_free(s);
 }
@@ -223,6 +225,10 @@ bool tier_spill_write(struct tier_block *b)
         buffer_free(&s->aborted);
         close_if_empty(p);
         return false;
+    }
+    uint64_t end = (uint64_t)(b->place.first + b->place.units) * UNIT_BYTES;
+    if (end > s->size.bytes) {
+        disk_disposable_set(&s->size, p->shard->options.space, end);
     }
     s->block = b;
     s->partition = p;

@@ -960,6 +960,51 @@ START_TEST(test_data_dirs__a_high_rate_limit_is_enforced)
 }
 END_TEST
 
+static struct disk_copy_stats copies_in(int dir)
+{
+    struct disk_copy_stats sum = {0};
+    disk_space_add_stats(data_dir(units[0].broker->dirs, dir)->space, &sum);
+    return sum;
+}
+
+/* The simulator gives both directories the same free space. In the second
+ * round, the space is gone only after the move has begun. */
+START_TEST(test_data_dirs__a_move_does_not_fill_its_destination)
+{
+    int32_t first = 0;
+    uint64_t total, available;
+    more = "replica.alter.log.dirs.io.max.bytes.per.second=4000000\n";
+    begin(5);
+    value_bytes = 1000000;
+    for (int i = 0; i < 24; i++) {
+        produce_to(first);
+    }
+    sim_run_for(sim, 5 * SIM_S);
+    remember();
+    int to = 1 - was[first];
+    struct disk_space *space = data_dir(units[0].broker->dirs, to)->space;
+    ck_assert(disk_space_measured(space, &total, &available));
+    if (_i == 1) {
+        sim_node_call(units[0].node, 0, call_move, &first);
+        sim_run_for(sim, SIM_S);
+        ck_assert_uint_ge(copies_in(to).reserved_bytes, 23000000);
+    }
+    sim_disk_capacity(units[0].node, total - available + (24 << 20));
+    sim_run_for(sim, 2 * SIM_S);
+    if (_i == 0) {
+        sim_node_call(units[0].node, 0, call_move, &first);
+    }
+    for (int i = 0; i < 100; i++) {
+        sim_run_for(sim, 100 * SIM_MS);
+        ck_assert_int_eq(disk_space_level(space), DISK_ROOM);
+    }
+    ck_assert(shard(0)->relocating == NULL);
+    ck_assert_int_eq(replica(0, first)->dir, was[first]);
+    ck_assert_uint_eq(copies_in(to).reserved_bytes, 0);
+    sim_free(sim);
+}
+END_TEST
+
 struct change {
     struct metadata_call call;
     bool done;
@@ -1316,6 +1361,8 @@ int main(void)
     tcase_add_test(loads, test_loads__a_failed_directory_takes_them_offline);
     suite_add_tcase(suite, loads);
     tcase_add_test(c, test_data_dirs__a_broker_stops_while_they_move);
+    tcase_add_loop_test(c, test_data_dirs__a_move_does_not_fill_its_destination,
+                        0, 2);
     tcase_add_test(c, test_data_dirs__power_fails_while_they_move);
     tcase_add_test(c, test_data_dirs__a_corrupt_identity_is_rewritten);
     suite_add_tcase(suite, c);

@@ -658,6 +658,28 @@ static void call_propose_linked(struct env *env, void *arg)
     batch_builder_free(&b);
 }
 
+static void call_track_space(struct env *env, void *arg)
+{
+    (void)arg;
+    w.shard->options.space = disk_space_new(env, DATA, 1);
+}
+
+/* Compaction has left the frames as they were, and then the disk fills. */
+static void expect_wait_for_space(void)
+{
+    uint64_t total, available;
+    sim_node_call(w.node, 0, call_track_space, NULL);
+    sim_run_for(w.sim, 2 * SIM_S);
+    ck_assert(disk_space_measured(w.shard->options.space, &total, &available));
+    sim_disk_capacity(w.node, total - available + 20000);
+    sim_run_for(w.sim, 2 * SIM_S);
+    w.p->segments.frames_good = false;
+    sim_run_for(w.sim, 100 * SIM_S);
+    ck_assert(!w.p->segments.frames_good);
+    ck_assert_uint_gt(space_wait_bytes(&w.p->space_waits, SPACE_JOB_FRAMES), 0);
+    sim_disk_capacity(w.node, 0);
+}
+
 /* They are found once, in topics that are not compacted any more too. */
 START_TEST(test_compaction__linked_frames_are_written_anew)
 {
@@ -676,6 +698,9 @@ START_TEST(test_compaction__linked_frames_are_written_anew)
     int records = reading.records;
     w.config.cleanup_compact = _i == 0;
     partition_configure(w.p, &w.config);
+    if (_i == 2) {
+        expect_wait_for_space();
+    }
     w.p->segments.frames_good = false;
     compact_all();
     ck_assert(w.p->segments.frames_good);
@@ -1057,7 +1082,7 @@ int main(void)
     tcase_add_test(tc, test_compaction__tombstones);
     tcase_add_test(tc, test_compaction__ratio_and_lag);
     tcase_add_loop_test(tc, test_compaction__linked_frames_are_written_anew, 0,
-                        2);
+                        3);
     tcase_add_loop_test(tc, test_compaction__lag_of_the_oldest, 0, 2);
     tcase_add_test(tc, test_offset_map__grows_up_to_its_bound);
     tcase_add_test(tc, test_compaction__several_runs);

@@ -107,6 +107,27 @@ static void end(void)
 }
 
 /* ---- giving up old bytes ------------------------------------------------- */
+static void call_track_space(struct env *env, void *arg)
+{
+    struct node *n = arg;
+    n->shard->options.space = disk_space_new(env, "topics", 1);
+    recycle_maintain(n->p);
+}
+
+/* The disk runs low at once, and would not without the spare. */
+START_TEST(test_recycle__spares_cause_no_purge)
+{
+    begin(1, 0);
+    struct node *n = leader();
+    sim_node_call(n->sim_node, 0, call_track_space, n);
+    struct disk_space *space = n->shard->options.space;
+    uint64_t low = disk_space_writable(space) - 2 * LIMIT_DISK_MARGIN_MAX;
+    disk_space_take(space, 0, low + 1);
+    ck_assert(disk_space_runs_low(space) && !disk_space_needs_purge(space));
+    end();
+}
+END_TEST
+
 enum reason { AGE, RESTART, LOW_DISK, DELETED, TRIMMED, PURGED, N_REASONS };
 
 static void trimmed(struct partition_delete_records *req)
@@ -291,6 +312,7 @@ int main(void)
     TCase *tc = tcase_create("recycle");
     (void)check_tables;
     tcase_set_timeout(tc, 300);
+    tcase_add_test(tc, test_recycle__spares_cause_no_purge);
     tcase_add_loop_test(tc, test_recycle__old_bytes_are_given_up, 0, N_REASONS);
     tcase_add_loop_test(tc, test_recycle__random_faults, 0,
                         seeds != NULL ? (int)strtol(seeds, NULL, 10) : 12);

@@ -43,6 +43,7 @@ static unsigned bypass_level; /* the feature level otherwise */
 static uint64_t scrub;        /* bytes a second */
 static bool settles_late;     /* all stays in the write-ahead log */
 static bool may_refuse;       /* a node may refuse to start, or end itself */
+static bool tracks_space;     /* each node measures its disk */
 static bool with_other;       /* a second partition, on the same log */
 
 /* A compacted partition: value i has this key, and some are tombstones. The
@@ -126,6 +127,7 @@ static void boot(struct env *env, void *arg)
         .settle_bytes = settles_late ? 1 << 20 : 65536,
     };
     host.io = io_scheduler_new(scrub);
+    host.space = tracks_space ? disk_space_new(env, "/", 1) : NULL;
     enum err e = raft_host_new(&host, &n->host);
     if (e != ERR_OK && may_refuse) {
         n->refused = true;
@@ -144,6 +146,7 @@ static void boot(struct env *env, void *arg)
                                             .erase_ms = erase_ms,
                                             .erasure_status = &n->erasure,
                                             .tier = tier_options,
+                                            .space = host.space,
                                             .io = host.io};
     n->shard = partition_shard_new(&shard);
     struct group_creation creation = {.id = {{{7}}, 3},
@@ -181,7 +184,7 @@ static void world_begin(uint64_t seed)
     sim = sim_new(seed);
     sim_set_verbose(sim, getenv("SIM_VERBOSE") != NULL);
     small_buffer = false;
-    keyed = settles_late = with_other = may_refuse = false;
+    keyed = settles_late = with_other = may_refuse = tracks_space = false;
     scrub = bypass_bytes = 0;
     open_files_max = 8;
     bypass_level = LEVEL_WRITE_ONCE;

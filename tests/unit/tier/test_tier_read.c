@@ -502,6 +502,20 @@ START_TEST(test_fetch__spills_only_to_a_disk_with_space)
 }
 END_TEST
 
+/* The disk runs low at once, and would not without the cache. */
+START_TEST(test_fetch__the_disk_cache_causes_no_purge)
+{
+    begin(SMALL_OBJECTS);
+    world_produce(0, 6, 1);
+    tier_all();
+    spill_first_chunk();
+    struct disk_space *space = leader(0)->shard->options.space;
+    uint64_t low = disk_space_writable(space) - 2 * LIMIT_DISK_MARGIN_MAX;
+    disk_space_take(space, 0, low + 1);
+    ck_assert(disk_space_runs_low(space) && !disk_space_needs_purge(space));
+}
+END_TEST
+
 /* The partition is listed twice, so its second read need not return a batch. */
 START_TEST(test_fetch__reads_no_spilled_chunk_for_a_batch_that_cannot_fit)
 {
@@ -1131,6 +1145,7 @@ int main(void)
     tcase_add_test(
         tc, test_fetch__a_spilled_chunk_hides_no_loss_from_other_readers);
     tcase_add_test(tc, test_fetch__spills_only_to_a_disk_with_space);
+    tcase_add_test(tc, test_fetch__the_disk_cache_causes_no_purge);
     tcase_add_test(
         tc, test_fetch__reads_no_spilled_chunk_for_a_batch_that_cannot_fit);
     tcase_add_loop_test(tc, test_fetch__an_unanswered_get_is_repeated, 0, 2);
