@@ -61,6 +61,10 @@ sim-registry: $(B)/sim_main
 .PHONY: sim-liveness
 sim-liveness: $(B)/sim_main
 	@$(B)/sim_main liveness $(SEED) $(N)
+# sim-space: N seeds of erasure and compaction on small disks.
+.PHONY: sim-space
+sim-space: $(B)/sim_main
+	@$(B)/sim_main space $(SEED) $(N)
 # sim-year: a year of churn, with SCALE times the usual number of clients.
 .PHONY: sim-year
 sim-year: SCALE = 1

@@ -12,6 +12,8 @@
  *       of the schema registry (tests/sim/registry)
  *   sim_main liveness SEED [COUNT]
  *       of availability during permanent faults (tests/sim/whole/liveness)
+ *   sim_main space SEED [COUNT]
+ *       of copies on small disks (tests/sim/whole/space)
  *   sim_main raft SEED [COUNT [WITHOUT]]
  *       of Raft groups alone, which is faster; without one of the guards of
  *       raft/core/guard.h when it is named by its number
@@ -35,6 +37,7 @@
 #include "tests/sim/raft_random_impl.h"
 #include "tests/sim/registry/registry.h"
 #include "tests/sim/whole/liveness/liveness.h"
+#include "tests/sim/whole/space/space.h"
 #include "tests/sim/whole/whole.h"
 #include "tests/sim/year/year.h"
 
@@ -313,5 +316,8 @@ int main(int argc, char **argv)
     if (argc > 2 && strcmp(argv[1], "liveness") == 0)
         return liveness_run(strtoull(argv[2], NULL, 10),
                             argc > 3 ? strtoull(argv[3], NULL, 10) : 1);
+    if (argc > 2 && strcmp(argv[1], "space") == 0)
+        return space_run(strtoull(argv[2], NULL, 10),
+                         argc > 3 ? strtoull(argv[3], NULL, 10) : 1);
     return run_whole(argc, argv);
 }

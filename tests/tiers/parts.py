@@ -93,6 +93,8 @@ PARTS = [
     # These use one core, so they run while the parts with real brokers can use the others.
     Part("sim-liveness", TEST, COMPUTE, "clients are served while a minority stays faulty",
          "{make} sim-liveness N=93", "{make} sim-liveness N=1000"),
+    Part("sim-space", TEST, COMPUTE, "the broker's own copies never take the clients' disk space",
+         "{make} sim-space N=24", "{make} sim-space N=300"),
     Part("sim-raft", TEST, COMPUTE, "100 seeds of Raft groups without brokers",
          "{make} sim-seeds"),
     Part("libraft-asserts", TEST, COMPUTE, "the tests link libraft with its own asserts",
