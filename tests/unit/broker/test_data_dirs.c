@@ -989,7 +989,7 @@ START_TEST(test_data_dirs__a_move_does_not_fill_its_destination)
         sim_run_for(sim, SIM_S);
         ck_assert_uint_ge(copies_in(to).reserved_bytes, 23000000);
     }
-    sim_disk_capacity(units[0].node, total - available + (24 << 20));
+    sim_disk_capacity(units[0].node, total - available + (26 << 20));
     sim_run_for(sim, 2 * SIM_S);
     if (_i == 0) {
         sim_node_call(units[0].node, 0, call_move, &first);

@@ -1,5 +1,8 @@
 /* Deleted topics on three simulated brokers, through the wire protocol. */
+#include <stdio.h>
+
 #include "base/assert.h"
+#include "base/limits.h"
 #include "broker/disk/data_dirs.h"
 #include "broker/shard/shard.h"
 #include "coordinator/impl.h"
@@ -317,6 +320,43 @@ START_TEST(test_undelete__a_low_disk_purges_only_what_it_needs)
 }
 END_TEST
 
+static void write_unfinished_copy(struct env *env, void *arg)
+{
+    struct env_file *file;
+    char path[LIMIT_PATH];
+    snprintf(path, sizeof path, "%s/%020d.7.log", partition_dir(arg), 0);
+    ck_assert_int_eq(
+        env_file_open(env, path, ENV_FILE_WRITE | ENV_FILE_CREATE, &file),
+        ERR_OK);
+    ck_assert_int_eq(env_file_truncate(file, 40 << 20), ERR_OK);
+    env_file_close(file);
+    sync_disk(env, NULL);
+}
+
+/* The file system frees the copy's space five seconds after the start. */
+START_TEST(test_undelete__a_copy_that_a_crash_has_left_purges_nothing)
+{
+    struct sim_node *node = world.brokers[1].node;
+    struct uuid deleted = world_delete_topic("t");
+    world_create("t", 1);
+    world_produce(0, 1, 1);
+    world_run_ms(10000);
+    sim_node_call(node, 0, write_unfinished_copy, world_replica(1, "t", 0));
+    world_kill(1);
+    uint64_t used = bytes_on_disk("/");
+    sim_disk_capacity(node, used + (6 << 20));
+    world_restart(1);
+    WORLD_AWAIT(world.brokers[1].ready);
+    ck_assert_uint_eq(bytes_on_disk(".7.log"), 0);
+    sim_disk_capacity(node, bytes_on_disk("/") + (6 << 20));
+    world_run_ms(5000);
+    sim_disk_capacity(node, used + (6 << 20));
+    sim_node_call(node, 0, sync_disk, NULL);
+    world_run_ms(20000);
+    ck_assert_ptr_nonnull(image_stored_topic(image(), &deleted));
+}
+END_TEST
+
 static void begin_transaction(void)
 {
     struct init_producer_id_request q = {.transactional_id = WIRE_STR("x"),
@@ -522,6 +562,8 @@ int main(void)
     tcase_add_loop_test(
         c, test_undelete__another_name_needs_delete_on_the_old_name, 0, 2);
     tcase_add_test(c, test_undelete__a_low_disk_purges_only_what_it_needs);
+    tcase_add_test(c,
+                   test_undelete__a_copy_that_a_crash_has_left_purges_nothing);
     tcase_add_loop_test(c, test_undelete__an_open_transaction_still_commits, 0,
                         4);
     tcase_add_test(c,
