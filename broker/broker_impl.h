@@ -14,7 +14,7 @@
 #include "broker/shard/shard_disks.h"
 #include "broker/peers/start_check.h"
 #include "partition/compaction/compaction_memory.h"
-#include "partition/erasure_status.h"
+#include "partition/storage/erasure/erasure_status.h"
 #include "raft/recovery/move_limits.h"
 
 #define BROKER_PATH_SIZE LAYOUT_PATH_MAX

@@ -5,7 +5,7 @@
 
 #include <stdbool.h>
 
-#include "partition/erasure_status.h"
+#include "partition/storage/erasure/erasure_status.h"
 
 struct broker;
 

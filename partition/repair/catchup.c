@@ -312,6 +312,7 @@ const struct catchup_ops partition_catchup_ops = {
     .receive_progress = transfer_progress,
     .receive_entry_bytes = transfer_entry_bytes,
     .receive_frees = transfer_frees,
+    .receive_replaces = transfer_replaces,
     .write_begin = transfer_write_begin,
     .write_end = transfer_write_end,
     .receive_finish = transfer_finish,

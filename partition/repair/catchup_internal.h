@@ -93,6 +93,7 @@ bool transfer_next(void *sm, struct catchup_range *out);
 void transfer_progress(const void *sm, uint64_t *left, uint64_t *all);
 uint64_t transfer_entry_bytes(const void *sm);
 uint64_t transfer_frees(const void *sm);
+uint64_t transfer_replaces(const void *sm);
 enum err transfer_write_begin(void *sm, struct catchup_job *job);
 void transfer_write_end(void *sm, struct catchup_job *job);
 /* Returns a segment view for a worker. The view opens its own files, because

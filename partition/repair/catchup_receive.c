@@ -73,6 +73,26 @@ uint64_t transfer_frees(const void *sm)
     return bytes;
 }
 
+/* Also counts the segments from the joint on, unless they are extended. */
+uint64_t transfer_replaces(const void *sm)
+{
+    const struct partition *p = sm;
+    const struct partition_transfer *t = p->catchup.transfer;
+    kafka_offset start = tier_list_local_start(&t->tier, t->log_start);
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < partition_segment_count(p); i++) {
+        struct segment s = partition_segment_at(p, i);
+        if (t->replaces_all || s.end.v <= start.v ||
+            s.base.v >= t->segments[t->joint].base.v) {
+            bytes += s.bytes;
+        }
+    }
+    for (size_t i = t->joint; i < t->n_segments; i++) {
+        bytes -= t->here[i].bytes < bytes ? t->here[i].bytes : bytes;
+    }
+    return bytes;
+}
+
 int64_t partition_received_bytes(const struct partition *p)
 {
     uint64_t left = 0, all = 0;

@@ -621,9 +621,9 @@ static void reserve_space(struct transfer *t)
 
     disk_wait_set(&g->catchup.space_wait, NULL, 0);
     disk_space_take(group_space(g), g->host->options.shard, bytes_left(t));
-    if (ops_of(t)->receive_frees != NULL)
+    if (ops_of(t)->receive_replaces != NULL)
         disk_disposable_set(&t->replaced, group_space(g),
-                            ops_of(t)->receive_frees(g->sm));
+                            ops_of(t)->receive_replaces(g->sm));
 }
 
 static void manifest_arrived(struct transfer *t, const uint8_t *body,

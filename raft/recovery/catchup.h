@@ -123,9 +123,10 @@ struct catchup_ops {
     /* The average bytes of a recent entry in the manifest, to estimate how fast
      * the state grows. May be NULL: it does not grow with the log. */
     uint64_t (*receive_entry_bytes)(const void *sm);
-    /* The bytes of local files that the switch will delete. May be NULL: none.
-     */
+    /* The bytes of local files that the switch will delete: only those whose
+     * data is obsolete, and all of them. May be NULL: none. */
     uint64_t (*receive_frees)(const void *sm);
+    uint64_t (*receive_replaces)(const void *sm);
     /* The bytes of a range are here: prepares writing them (sets run and arg).
      */
     enum err (*write_begin)(void *sm, struct catchup_job *job);

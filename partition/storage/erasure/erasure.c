@@ -185,6 +185,9 @@ static enum erasure_wait wait_of(const struct partition *p)
         return roll_is_supported(p) ? ERASURE_WAITS_FOR_ROLL
                                     : ERASURE_WAITS_FOR_LEVEL;
     }
+    if (compaction_waits_for_space(p)) {
+        return ERASURE_WAITS_FOR_SPACE;
+    }
     if (files_in_use(&p->files, FILES_SEND | FILES_RECEIVE)) {
         return ERASURE_WAITS_FOR_PEER;
     }

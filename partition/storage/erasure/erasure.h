@@ -8,7 +8,7 @@
 #ifndef PARTITION_STORAGE_ERASURE_ERASURE_H
 #define PARTITION_STORAGE_ERASURE_ERASURE_H
 
-#include "partition/erasure_status.h"
+#include "partition/storage/erasure/erasure_status.h"
 #include "partition/partition.h"
 
 /* A due time is `erase_ms` after the deletion; 0: nothing is deleted. */

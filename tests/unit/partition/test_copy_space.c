@@ -196,6 +196,9 @@ START_TEST(test_erasure__waits_until_its_copy_fits)
     expect_wait(LONG);
     ck_assert(compaction_waits_for_space(small->p));
     ck_assert(!compaction_waits_for_space(leader()->p));
+    struct erasure_status status = erasure_status_read(&small->erasure);
+    ck_assert_int_eq(status.wait, ERASURE_WAITS_FOR_SPACE);
+    ck_assert_uint_ge(status.age_ms, LONG / SIM_MS / 2);
     ck_assert_uint_gt(stats().waiting_bytes, 15 * MIB);
     leave_free(30 * MIB);
     await(is_rewritten, small->p);
@@ -458,6 +461,34 @@ START_TEST(test_transfer__waits_until_it_fits)
 }
 END_TEST
 
+/* The leader has rewritten the segment, so the follower has it twice until the
+ * switch. */
+START_TEST(test_transfer__a_second_copy_causes_no_purge)
+{
+    bool ran_low = false;
+    begin(12, 16 * MIB);
+    start();
+    producer_begin(100000);
+    ck_assert(produce_until(75, 60));
+    sim_run_for(sim, 3 * SIM_S);
+    sim_node_call(small->sim_node, 0, call_drop_reserve, NULL);
+    leave_free(34 * MIB);
+    crash(small, SIM_KILL);
+    ck_assert(produce_until(110, 60));
+    trim(3);
+    await(is_rewritten, leader()->p);
+    sim_node_restart(small->sim_node);
+    sim_run_for(sim, SIM_MS);
+    while (small->p == NULL || !has_caught_up(NULL)) {
+        ck_assert(sim_step(sim));
+        ran_low |= disk_space_runs_low(space());
+        ck_assert(!disk_space_needs_purge(space()));
+    }
+    ck_assert(ran_low);
+    end();
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("copy_space");
@@ -476,6 +507,7 @@ int main(void)
     tcase_add_test(c, test_refetch__gives_way_to_clients);
     tcase_add_test(c, test_index_rebuild__waits_until_the_index_fits);
     tcase_add_test(c, test_transfer__waits_until_it_fits);
+    tcase_add_test(c, test_transfer__a_second_copy_causes_no_purge);
     suite_add_tcase(suite, c);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -1,8 +1,8 @@
 /* How long deleted data has been waiting for its erasure, for metrics and
  * health checks. Each shard publishes its part after a pass over its
  * partitions, and any thread may read it. */
-#ifndef PARTITION_ERASURE_STATUS_H
-#define PARTITION_ERASURE_STATUS_H
+#ifndef PARTITION_STORAGE_ERASURE_ERASURE_STATUS_H
+#define PARTITION_STORAGE_ERASURE_ERASURE_STATUS_H
 
 #include <stdatomic.h>
 #include <stdbool.h>

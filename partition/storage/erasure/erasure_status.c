@@ -1,4 +1,4 @@
-#include "partition/erasure_status.h"
+#include "partition/storage/erasure/erasure_status.h"
 
 #include "base/assert.h"
 
