@@ -86,7 +86,7 @@ spec:
                   matchLabels: {app.kubernetes.io/name: flotilla}
       containers:
         - name: flotilla
-          image: flotilla:0.6.0
+          image: flotilla:0.7.0
           imagePullPolicy: IfNotPresent
           env:
             # A broker's node.id is its pod's ordinal plus one, and its address

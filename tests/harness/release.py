@@ -12,7 +12,8 @@ from harness import ROOT, Failed, expect, tail
 
 # The commit of each release, and the feature level of a cluster that it creates.
 RELEASES = {"0.1": ("35df6507d777", 0), "0.2": ("5678aecd67c7", 11), "0.3": ("6236231f448b", 16),
-            "0.4.0": ("86809c769f5d", 17), "0.5.0": ("f4cfeb2a222a", 18)}
+            "0.4.0": ("86809c769f5d", 17), "0.5.0": ("f4cfeb2a222a", 18),
+            "0.6.0": ("8cb6542a9b08", 19)}
 LEVELS = dict(RELEASES.values())
 
 

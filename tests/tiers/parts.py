@@ -162,6 +162,7 @@ PARTS = [
     upgrade(3, "0.3"),
     upgrade(4, "0.4.0"),
     upgrade(5, "0.5.0"),
+    upgrade(6, "0.6.0"),
     Part("console", CI, CLUSTER, "the web console in headless Chromium",
          PYTEST + "/console -m 'not slow'", PYTEST + "/console"),
     suite("transactions", CI, "exactly-once workers in Python and Java"),

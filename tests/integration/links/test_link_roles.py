@@ -1,4 +1,4 @@
-"""Roles across a link, and in a backup, with real clusters of this release and of 0.5.0."""
+"""Roles across a link, and in a backup, with real clusters of this release and of earlier ones."""
 
 import os
 import subprocess
@@ -130,6 +130,25 @@ def test_roles_survive_a_backup(build: str, port: int, tmp_path: Path) -> None:
         assert stored(target) == stored(source)
         assert read_as(target, "ann", "bills") == "0\n1\n2\n"
         assert read_as(target, "eve", "bills", status=1) == ""
+
+
+def test_backup_format_3_is_that_of_its_release(build: str, port: int, tmp_path: Path) -> None:
+    """Each release restores the other's snapshot, as after an upgrade and after a rollback."""
+    with secured(release(build, "0.6.0"), port) as old, secured(build, port + 10) as new:
+        add_roles(old, "bills")
+        create_users(old)
+        old.run(f"backup create {tmp_path}/by-old")
+        new.run(f"backup restore {tmp_path}/by-old")
+        assert stored(new) == stored(old)
+        new.run(f"backup create {tmp_path}/by-new")
+        for folder in "by-old", "by-new":
+            (manifest,) = tmp_path.glob(f"{folder}/snapshots/*")
+            assert manifest.read_bytes().startswith(b"FLOTBKUP\0\3")
+        with secured(release(build, "0.6.0"), port + 20) as rolled_back:
+            rolled_back.run(f"backup restore {tmp_path}/by-new")
+            for site in new, rolled_back:
+                assert read_as(site, "ann", "bills") == "0\n1\n2\n"
+                assert read_as(site, "eve", "bills", status=1) == ""
 
 
 @pytest.mark.slow

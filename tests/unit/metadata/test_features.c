@@ -13,15 +13,15 @@
 static const struct feature later[] = {
     {.name = FEATURE_LEVEL,
      .max = LEVEL_NEWEST,
-     .at = {LEVEL_NONE,    LEVEL_FEATURES,     LEVEL_LARGE,
-            LEVEL_MEMBERS, LEVEL_SECURITY,     LEVEL_TRANSACTIONS,
-            LEVEL_DISKS,   LEVEL_ACLS,         LEVEL_GROUPS,
-            LEVEL_AUDIT,   LEVEL_DIRECTORIES,  LEVEL_APART,
-            LEVEL_HISTORY, LEVEL_ROLES,        LEVEL_ROUTING,
-            LEVEL_QUEUES,  LEVEL_LINKS,        LEVEL_RECOVERY,
-            LEVEL_SCHEMAS, LEVEL_TXN_ADDITIONS},
+     .at = {LEVEL_NONE,    LEVEL_FEATURES,      LEVEL_LARGE,
+            LEVEL_MEMBERS, LEVEL_SECURITY,      LEVEL_TRANSACTIONS,
+            LEVEL_DISKS,   LEVEL_ACLS,          LEVEL_GROUPS,
+            LEVEL_AUDIT,   LEVEL_DIRECTORIES,   LEVEL_APART,
+            LEVEL_HISTORY, LEVEL_ROLES,         LEVEL_ROUTING,
+            LEVEL_QUEUES,  LEVEL_LINKS,         LEVEL_RECOVERY,
+            LEVEL_SCHEMAS, LEVEL_TXN_ADDITIONS, LEVEL_ROLL_ENTRIES},
      .rises_only = true},
-    {.name = "tea.version", .max = 3, .at = {0, 0, 2, 2, 2, 2, 2, 2, 2, 2,
+    {.name = "tea.version", .max = 3, .at = {0, 0, 2, 2, 2, 2, 2, 2, 2, 2, 2,
                                              2, 2, 2, 2, 2, 2, 2, 2, 2, 2}},
 };
 
@@ -116,7 +116,7 @@ START_TEST(test_level__rises_when_all_support_it)
     ck_assert_int_eq(r.error, KAFKA_INVALID_UPDATE_VERSION);
     ck_assert_str_eq(
         r.message,
-        "The cluster cannot be upgraded to feature level 19 yet: broker 1 "
+        "The cluster cannot be upgraded to feature level 20 yet: broker 1 "
         "runs an older release, broker 2 is down, broker 3 "
         "supports levels 0 to 0.");
     ck_assert_uint_eq(image_level(image), LEVEL_NONE);
