@@ -717,11 +717,9 @@ static bool ahead_take(struct partition *p, struct partition_fetch *req,
 }
 
 /* ---- reading ------------------------------------------------------------- */
-/* Whether the fetch has left out a roll marker, and returns nothing for it. */
-static bool omits_empty_batch(const struct partition_fetch *req)
+static bool has_skipped_marker(const struct partition_fetch *req)
 {
-    return req->roll_markers == ROLL_MARKERS_OMITTED &&
-           req->read_from.v > req->offset.v;
+    return req->read_from.v > req->offset.v;
 }
 
 /* Nothing is left between the reader and `limit`. Only a batch moves a reader
@@ -730,7 +728,9 @@ static void fetch_nothing_left(struct partition *p, struct partition_fetch *req,
                                kafka_offset limit)
 {
     kafka_offset last = {limit.v - 1};
-    if (last.v < req->offset.v || omits_empty_batch(req) ||
+    req->only_markers = has_skipped_marker(req);
+    if (last.v < req->offset.v ||
+        (req->only_markers && req->roll_markers == ROLL_MARKERS_OMITTED) ||
         (req->max_bytes < BATCH_HEADER_SIZE && !req->at_least_one)) {
         return;
     }
@@ -755,7 +755,7 @@ static bool read_behind_gap(struct fetch_read *r)
     r->io.offset = r->io.end;
     kafka_offset limit = partition_limit(p, req->isolation);
     uint32_t at = memory_find(p, r->io.offset);
-    if (omits_empty_batch(req)) {
+    if (has_skipped_marker(req)) { /* some clients never pass an empty batch */
         req->read_from = r->io.offset;
     } else if (r->tiered && r->io.offset.v < limit.v) {
         limit = r->io.offset; /* the next chunk may be cold */
@@ -1103,7 +1103,7 @@ bool partition_fetch(struct partition *p, struct partition_fetch *req)
     req->n_aborted = 0;
     req->n_offsets = 0;
     req->read_from = req->offset;
-    req->cold = req->tiered = false;
+    req->cold = req->tiered = req->only_markers = false;
     req->diverging_epoch = -1;
     req->diverging_end.v = -1;
     fetch_describe(p, req);

@@ -358,6 +358,7 @@ struct partition_fetch {
     kafka_offset diverging_end;
     bool cold;   /* the batches are in the object store, and were not read */
     bool tiered; /* they were read from there, which returns only one chunk */
+    bool only_markers; /* are left; the result is at most an empty batch */
     struct iovec *iov; /* the batches, in order */
     int n_iov;
     int32_t bytes;

@@ -363,7 +363,8 @@ static bool part_has_more(const struct fetch_part *part)
     kafka_offset limit = part->call->in.isolation_level != 0
                              ? f->last_stable
                              : f->high_watermark;
-    return f->bytes > 0 && f->offset.v + f->n_offsets < limit.v;
+    return fetch_part_progress(part) > 0 &&
+           f->offset.v + f->n_offsets < limit.v;
 }
 
 /* Whether the part's result is sent without waiting for min_bytes. An error of
@@ -372,7 +373,7 @@ static bool part_is_urgent(const struct fetch_part *part)
 {
     return part->preset != KAFKA_NONE ||
            (part->fetch.error != KAFKA_NONE && !part->fetch.cold) ||
-           (part->fetch.tiered && part->fetch.bytes > 0) ||
+           (part->fetch.tiered && fetch_part_progress(part) > 0) ||
            part_has_more(part) || part->elsewhere >= 0 ||
            part->fetch.diverging_epoch >= 0;
 }
@@ -387,7 +388,7 @@ static void round_ended(struct fetch_call *call)
         if (part->starts_watch && !part->caught_up) {
             part->watch->lent = false;
         }
-        bytes += part->fetch.bytes;
+        bytes += fetch_part_progress(part);
         now = now || part_is_urgent(part);
     }
     if (!now && bytes == 0) {

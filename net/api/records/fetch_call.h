@@ -99,6 +99,13 @@ static inline bool fetch_same_topic(struct wire_str name, const struct uuid *id,
            memcmp(id, other_id, sizeof *id) == 0;
 }
 
+/* The bytes that count for min_bytes. The empty batch that stands for roll
+ * markers does not: KafkaJS ignores it, and would fetch again at once. */
+static inline int32_t fetch_part_progress(const struct fetch_part *part)
+{
+    return part->fetch.only_markers ? 0 : part->fetch.bytes;
+}
+
 /* ---- fetch.c ------------------------------------------------------------- */
 /* Ends the wait at the end of this event loop iteration. Runs on the request's
  * shard. */

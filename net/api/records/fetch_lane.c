@@ -305,7 +305,7 @@ void fetch_lane_register(struct shard_task *task)
     for (; lane->next != NULL; lane->next = lane->next->next_in_lane) {
         struct fetch_part *part = lane->next;
         struct partition *p = partition_of(part);
-        part->available = part->fetch.bytes;
+        part->available = fetch_part_progress(part);
         part->waiter.wake = part_woken;
         part->waiter.arg = part;
         if (part_moved(part, p)) {

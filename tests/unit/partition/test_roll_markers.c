@@ -124,7 +124,8 @@ static bool fetch(struct reader_model *r)
     unit_client_call(client, API_FETCH, r->version, &in, &out);
     const struct fetch_response_partition *got = out.responses[0].partitions;
     ck_assert_int_eq(got->error_code, KAFKA_NONE);
-    if (got->records.n <= 0) { /* the consumer must not spin */
+    /* The consumer must not spin, even if it ignores an empty batch. */
+    if (got->records.n <= BATCH_HEADER_SIZE) {
         ck_assert_uint_ge(sim_now_ns(world.sim) - sent_ns, WAIT_MS * SIM_MS);
     }
     for (int32_t at = 0; at < got->records.n; at += (int32_t)batch_size(&h)) {
@@ -136,6 +137,7 @@ static bool fetch(struct reader_model *r)
             r->seen[h.base_offset.v] = h.attributes & BATCH_CONTROL ? 'M' : 'r';
         } else {
             ck_assert_int_ge(r->version, 11);
+            ck_assert_int_eq(batch_last_offset(&h).v + 1, got->high_watermark);
         }
         r->position = batch_last_offset(&h).v + 1;
     }
