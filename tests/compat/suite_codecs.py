@@ -17,7 +17,7 @@ from fetch import once
 from harness import expect, run, until
 from jvm import java as java_command
 from launcher import Cluster
-from suite_programs import PROGRAMS, hash_of, node
+from suite_programs import PROGRAMS, go_program, hash_of, node
 
 CODECS = ("gzip", "snappy", "lz4", "zstd")
 RECORDS = 12000
@@ -31,17 +31,7 @@ def java():
 
 
 def sarama():
-    source = os.path.join(PROGRAMS, "sarama")
-    data = b""
-    for name in ("go.mod", "go.sum", os.path.join("read", "main.go")):
-        with open(os.path.join(source, name), "rb") as f:
-            data += f.read()
-
-    def make(folder):
-        run(["go", "build", "-C", source, "-o", os.path.join(folder, "read"),
-             "./read"], timeout=600)
-    return [os.path.join(once("sarama-read-%08x" % hash_of(data), make),
-                         "read")], {}
+    return go_program("sarama", "./read"), {}
 
 
 def kafka_python():

@@ -18,7 +18,6 @@ import time
 import uuid
 from concurrent.futures import ThreadPoolExecutor
 
-from fetch import once
 from harness import (
     Failed,
     Lines,
@@ -34,7 +33,7 @@ from jvm import SMALL, java
 from raw_login import RawLogin, Refused
 from realm import REALM, Realm
 from suite_clients import Java
-from suite_programs import PROGRAMS, hash_of, node
+from suite_programs import PROGRAMS, go_program, node
 from suite_security import JAAS, NODES, PLAIN, SCRAM, Brokers, Security
 
 N = 3
@@ -258,18 +257,7 @@ class Logins(Security):
         return go
 
     def by_sarama(self, mechanism, text):
-        source = os.path.join(PROGRAMS, "sarama")
-        data = b""
-        for name in ("go.mod", "login/main.go"):
-            with open(os.path.join(source, name), "rb") as f:
-                data += f.read()
-
-        def make(folder):
-            binary = os.path.join(folder, "login")
-            run(["go", "build", "-C", source, "-o", binary, "./login"], timeout=600)
-
-        binary = os.path.join(once("sarama-login-%08x" % hash_of(data), make), "login")
-        run([binary, self.how(mechanism, text)], timeout=90)
+        run([*go_program("sarama", "./login"), self.how(mechanism, text)], timeout=90)
 
     def by_kafkajs(self, mechanism, text):
         run([*node("login.mjs")(), self.how(mechanism, text)], timeout=90)

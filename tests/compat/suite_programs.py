@@ -7,6 +7,7 @@ import subprocess
 import tempfile
 import threading
 import time
+from pathlib import Path
 
 from fetch import once
 from harness import Failed, expect, run, tail
@@ -43,24 +44,24 @@ def node(name):
     return command
 
 
-def sarama():
-    source = os.path.join(PROGRAMS, "sarama")
-    data = b""
-    for name in ("go.mod", "go.sum", "main.go"):
-        with open(os.path.join(source, name), "rb") as f:
-            data += f.read()
+def go_program(module, package="."):
+    """The command of a Go program in a folder of programs/, built once."""
+    source = Path(PROGRAMS, module)
+    files = [source / "go.mod", source / "go.sum", *sorted((source / package).glob("*.go"))]
 
     def make(folder):
-        run(["go", "build", "-C", source, "-o", os.path.join(folder, "checks")],
-            timeout=600)
-    return [os.path.join(once("sarama-%08x" % hash_of(data), make), "checks")]
+        # Debian 12's Go has no option -C.
+        run(["env", "-C", source, "go", "build", "-o", os.path.join(folder, "program"), package],
+            timeout=900)
+    name = "%s-%08x" % (module, hash_of(b"".join(map(Path.read_bytes, files))))
+    return [os.path.join(once(name, make), "program")]
 
 
 CLIENTS = {  # suite: (title, command)
     "kafkajs": ("kafkajs 2.2.4 (our program)", node("kafkajs.mjs")),
     "platformatic": ("@platformatic/kafka 1.35.0 (our program)",
                      node("platformatic.mjs")),
-    "sarama": ("sarama 1.61.1 (our program)", sarama),
+    "sarama": ("sarama 1.61.1 (our program)", lambda: go_program("sarama")),
 }
 
 

@@ -13,10 +13,11 @@ from unittest import mock
 
 import pytest
 from confluent_kafka import OFFSET_BEGINNING, Consumer, Producer, TopicPartition
-from harness import comes_to, die_with_parent, run
+from harness import comes_to, die_with_parent
 from jvm import java
 from members import TOLERATE_STALLS, Members
 from preloaded_faults import Faults
+from suite_programs import go_program
 
 PROGRAMS = Path(__file__).parents[1] / "compat/programs"
 # The hang of librdkafka needs a group whose coordinator is affected, and is a race.
@@ -24,14 +25,12 @@ WORKERS = {"librdkafka": 6, "java": 1, "franz-go": 3, "sarama": 3}
 NAMES = [f"{client}_{i}" for client, n in WORKERS.items() for i in range(n)]
 
 
-def commands(folder: Path) -> dict[str, list[str]]:
-    for name, module, package in (("franz-go", "franz", "."), ("sarama", "sarama", "./transform")):
-        run(["go", "build", "-C", PROGRAMS / module, "-o", folder / name, package], timeout=900)
+def commands() -> dict[str, list[str]]:
     return {
         "librdkafka": [sys.executable, str(PROGRAMS / "python/transform.py")],
         "java": java(str(PROGRAMS / "java/Transform.java")),
-        "franz-go": [str(folder / "franz-go")],
-        "sarama": [str(folder / "sarama")],
+        "franz-go": go_program("franz"),
+        "sarama": go_program("sarama", "./transform"),
     }
 
 
@@ -65,8 +64,8 @@ class Pipelines:
 
 
 @contextlib.contextmanager
-def running(cluster: Members, folder: Path) -> Iterator[Pipelines]:
-    programs = commands(folder)
+def running(cluster: Members) -> Iterator[Pipelines]:
+    programs = commands()
     for topic in ("in", *NAMES):
         cluster.call(f"topic create {topic} -p 1 -r 3")
     pipelines = Pipelines(cluster)
@@ -105,7 +104,7 @@ def test_transactions_continue(start_cluster: Callable[..., Members], tmp_path: 
     with mock.patch.dict(os.environ, faults.environment):
         cluster.restart(3, "io.uring.enable=false")
     cluster.healthy()
-    with running(cluster, tmp_path) as pipelines:
+    with running(cluster) as pipelines:
         for fsync in ("250", "hang"):
             comes_to(lambda: cluster.nodes()[3]["demoted"], lambda demoted: not demoted, 120)
             pipelines.continue_()
