@@ -44,7 +44,8 @@ COMPUTE, CLUSTER, ALONE, BENCHMARK = Kind
 SEEDS = "{python} tests/sim/seeds.py {build}/sim_main 1 "
 PYTEST = "{python} -m pytest -q --build {build} tests/integration"
 INTEGRATION = PYTEST + "/test_*.py"
-FEATURES = PYTEST + " --ignore tests/integration/console --ignore-glob 'tests/integration/test_*'"
+FEATURES = (PYTEST + " --ignore tests/integration/console --ignore tests/integration/transparency"
+            " --ignore-glob 'tests/integration/test_*'")
 LANGUAGES = "tests/integration/registry/test_registry_languages.py"
 CHAOS_COMMAND = "tests/integration/test_chaos_command.py"
 # The slow tests of each of these folders are a part of their own, so that a run can be resumed.
@@ -152,6 +153,8 @@ PARTS = [
          FEATURES + " -m 'not slow'"),
     Part("integration", CI, CLUSTER, "the other pytest tests of tests/integration",
          INTEGRATION + " -m 'not slow'"),
+    Part("transparency", CI, CLUSTER, "what brokers do on their own changes nothing for clients",
+         PYTEST + "/transparency -m 'not slow'", PYTEST + "/transparency"),
     suite("security", CI, "TLS, SASL, ACLs, audit, first users"),
     suite("commands", CI, "our subcommands, invalid configurations, `flotilla dev`",
           sets="verbs,starts,dev"),

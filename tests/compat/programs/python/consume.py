@@ -1,0 +1,18 @@
+"""A kafka-python consumer at its default settings; see tests/compat/consumers.py.
+
+consume.py BOOTSTRAP GROUP TOPIC...
+"""
+
+import importlib
+import sys
+
+# The copy of six in kafka-python 2.0.2 cannot provide this module from Python 3.12 on.
+sys.modules["kafka.vendor.six.moves"] = importlib.import_module("six.moves")
+kafka = importlib.import_module("kafka")
+
+servers, group, *topics = sys.argv[1:]
+for m in kafka.KafkaConsumer(
+    *topics, bootstrap_servers=servers.split(","), group_id=group, auto_offset_reset="earliest"
+):
+    key, value = m.key or b"", m.value or b""
+    print(m.topic, m.offset, key.hex(), value.hex(), sep=",", flush=True)
