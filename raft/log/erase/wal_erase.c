@@ -18,6 +18,7 @@ struct wal_erase_piece {
     uint64_t from, bytes;
     uint64_t next_ms; /* the earliest start of the next piece */
     bool compare;     /* read first, and skip the write if nothing changes */
+    bool syncs;       /* a killed process may have left zeros not fsynced */
     bool written;
     enum err status;
 };
@@ -152,6 +153,9 @@ static void piece_run(struct env_work *work)
         piece->status =
             env_file_pwritev(piece->file->file, &iov, 1, piece->from, true);
     }
+    if (piece->syncs && piece->status == ERR_OK) {
+        piece->status = env_file_sync(piece->file->file);
+    }
     mem_free_aligned(data);
 }
 
@@ -219,7 +223,8 @@ static void piece_begin(struct wal *wal, struct wal_file *file)
         .from = r->end - bytes,
         .bytes = bytes,
         .next_ms = env_now_ms(wal->env) + pause_ms,
-        .compare = r->unknown};
+        .compare = r->unknown,
+        .syncs = r->unknown && r->end == file->bytes};
     wal->erase.piece = piece;
     env_work_submit(wal->env, ENV_POOL_LOG, &piece->work);
 }

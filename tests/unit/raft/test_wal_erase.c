@@ -1,6 +1,7 @@
 /* Erasure of old records from the WAL's files (raft/log/erase/wal_erase.h). */
 #include <check.h>
 
+#include "raft/log/wal_internal.h"
 #include "tests/unit/support/crash/wal_model.h"
 #include "tests/unit/support/disk_search.h"
 
@@ -124,6 +125,42 @@ START_TEST(test_wal_erase__idle)
 }
 END_TEST
 
+static void call_write_zeros(struct env *env, void *path)
+{
+    size_t size = 1 << 20;
+    struct iovec zeros = {mem_zalloc(size), size - 4096};
+    struct env_file *file;
+    ck_assert_int_eq(env_file_open(env, path, ENV_FILE_WRITE, &file), ERR_OK);
+    ck_assert_int_eq(env_file_pwritev(file, &zeros, 1, 4096, false), ERR_OK);
+    env_file_close(file);
+    mem_free(zeros.iov_base);
+}
+
+static bool is_erasing(void *arg)
+{
+    (void)arg;
+    return m.wal->erase.piece != NULL;
+}
+
+/* The process dies between writing zeros and their fsync. The next one reads
+ * zeros, but a power loss would bring the records back. */
+START_TEST(test_wal_erase__killed_while_erasing)
+{
+    char path[256];
+    begin(ERASE_MS);
+    struct sample sample = append(0, 400000);
+    snprintf(path, sizeof path, "%s", holder(&sample));
+    ck_assert_ptr_nonnull(strstr(path, ".log"));
+    ck_assert(sim_run_while_not(m.sim, is_erasing, NULL, 1000 * DEADLINE_US));
+    sim_node_call(m.node, 0, call_write_zeros, path);
+    model_crash(&m, SIM_KILL);
+    ck_assert_int_eq(model_open(&m), ERR_OK);
+    model_run_us(&m, DEADLINE_US);
+    ck_assert_str_eq(holder(&sample), "");
+    end();
+}
+END_TEST
+
 /* Later generations never reach the end of the files that a burst has used. */
 START_TEST(test_wal_erase__light_traffic_after_a_burst)
 {
@@ -241,6 +278,7 @@ int main(void)
     TCase *tcase = tcase_create("wal_erase");
     tcase_set_timeout(tcase, 120);
     tcase_add_loop_test(tcase, test_wal_erase__idle, 0, 2);
+    tcase_add_test(tcase, test_wal_erase__killed_while_erasing);
     tcase_add_test(tcase, test_wal_erase__light_traffic_after_a_burst);
     tcase_add_test(tcase, test_wal_erase__busy_wal_writes_few_zeros);
     tcase_add_loop_test(tcase, test_wal_erase__beside_a_stuck_group, 0, 2);
