@@ -4,6 +4,7 @@
  *
  * The manual lets faults delay erasure, so the deadline starts when the cluster
  * has recovered. No client writes to these partitions from then on. */
+#include <stdio.h>
 #include <string.h>
 
 #include "base/codec/be.h"
@@ -17,7 +18,11 @@
 #define MAGIC "erase-me"
 #define MAGIC_BYTES (sizeof MAGIC - 1)
 #define DEADLINE_MS (3 * ERASE_INTERVAL_MS)
+#define STEP_MS 500
 #define SEARCH_EVERY_MS (DEADLINE_MS / 6)
+/* A lease lasts for 30 s after a peer's last read. Upkeep may move a replica
+ * more than once. */
+#define LEASED_MS_MAX 120000
 
 struct value {
     const char *topic;
@@ -26,7 +31,8 @@ struct value {
     int key;        /* -1: it has none */
     bool superseded;
     const char *deletion; /* how it was deleted; NULL: it was not */
-    uint64_t deadline_ms; /* counted from the recovery */
+    /* Counted from the recovery. It moves while a peer copies the replica. */
+    uint64_t deadline_ms, leased_ms[BROKERS_MAX];
 };
 
 struct deleted_values {
@@ -102,19 +108,26 @@ void deleted_values_committed(struct world *w, const struct partition *p,
 }
 
 /* ---- what was deleted ---------------------------------------------------- */
+static const struct partition *replica_on(const struct world *w, int at,
+                                          const struct partition_id *id)
+{
+    struct broker *broker = w->brokers[at].broker;
+    const struct partition *p = NULL;
+    for (unsigned k = 0;
+         p == NULL && broker != NULL && k < broker_n_shards(broker); k++) {
+        p = shard_find_partition(broker_shard(broker, k), id);
+    }
+    return p;
+}
+
 /* The highest of any replica. */
 static int64_t log_start(const struct world *w, const struct partition_id *id)
 {
     int64_t start = 0;
-    for (int i = 0; i < w->plan.n_brokers; i++) {
-        struct broker *broker = w->brokers[i].broker;
-        for (unsigned k = 0; broker != NULL && k < broker_n_shards(broker);
-             k++) {
-            const struct partition *p =
-                shard_find_partition(broker_shard(broker, k), id);
-            if (p != NULL && partition_log_start(p).v > start) {
-                start = partition_log_start(p).v;
-            }
+    for (int b = 0; b < w->plan.n_brokers; b++) {
+        const struct partition *p = replica_on(w, b, id);
+        if (p != NULL && partition_log_start(p).v > start) {
+            start = partition_log_start(p).v;
         }
     }
     return start;
@@ -135,6 +148,21 @@ static void set_deadline(struct world *w, struct value *v)
     w->result.erased += v->deletion != NULL;
 }
 
+/* The manual lets a leader keep the segments that a replica copies. */
+static void note_leases(struct world *w)
+{
+    for (size_t i = 0; i < w->deleted_values->n; i++) {
+        struct value *v = &w->deleted_values->all[i];
+        for (int b = 0; v->deletion != NULL && b < w->plan.n_brokers; b++) {
+            const struct partition *p = replica_on(w, b, &v->partition);
+            if (p != NULL && files_holders(&p->files, JOB_LEASE) > 0 &&
+                v->leased_ms[b] < LEASED_MS_MAX) {
+                v->leased_ms[b] += STEP_MS;
+            }
+        }
+    }
+}
+
 /* ---- the search ---------------------------------------------------------- */
 struct search {
     struct world *world;
@@ -150,10 +178,21 @@ static bool is_kept(const char *path)
            strstr(path, "/diverged/") != NULL;
 }
 
+/* corruption/bad_segment.c copies files into other partitions' directories. */
+static bool is_planted(const struct search *s, const struct value *v,
+                       const char *path)
+{
+    char own[64];
+    snprintf(own, sizeof own, "/%s-%d.", v->topic, (int)v->partition.partition);
+    return s->world->options.corrupt && strstr(path, "/partitions/") != NULL &&
+           strstr(path, own) == NULL;
+}
+
 static void note_found(struct search *s, const struct value *v,
                        const char *path)
 {
-    if (s->elapsed_ms >= v->deadline_ms) {
+    uint64_t deadline_ms = v->deadline_ms + v->leased_ms[s->broker->at];
+    if (s->elapsed_ms >= deadline_ms) {
         sim_fail(s->world->sim,
                  "b%d still has the value of %s-%d offset %lld in %s, %llu s "
                  "after the cluster recovered, although %s",
@@ -161,8 +200,8 @@ static void note_found(struct search *s, const struct value *v,
                  (long long)v->offset, path,
                  (unsigned long long)(s->elapsed_ms / 1000), v->deletion);
     }
-    if (s->deadline_ms == 0 || v->deadline_ms < s->deadline_ms) {
-        s->deadline_ms = v->deadline_ms;
+    if (s->deadline_ms == 0 || deadline_ms < s->deadline_ms) {
+        s->deadline_ms = deadline_ms;
     }
 }
 
@@ -186,7 +225,7 @@ static void search_file(void *arg, const char *path, uint64_t listed_size)
         at = tag - bytes;
         const struct value *v =
             value_of(s->world->deleted_values, tag, size - at);
-        if (v != NULL && v->deletion != NULL) {
+        if (v != NULL && v->deletion != NULL && !is_planted(s, v, path)) {
             note_found(s, v, path);
         }
     }
@@ -211,8 +250,11 @@ void deleted_values_finish(struct world *w)
         }
         uint64_t ms = s.deadline_ms - s.elapsed_ms;
         ms = ms < SEARCH_EVERY_MS ? ms : SEARCH_EVERY_MS;
-        sim_run_for(w->sim, ms * SIM_MS);
-        s.elapsed_ms += ms;
+        for (uint64_t end = s.elapsed_ms + ms; s.elapsed_ms < end;) {
+            note_leases(w);
+            sim_run_for(w->sim, STEP_MS * SIM_MS);
+            s.elapsed_ms += STEP_MS;
+        }
     }
 }
 

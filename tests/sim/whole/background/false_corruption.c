@@ -32,11 +32,13 @@ static bool has_other_cause(const struct whole_broker *b, const char *line)
            (restarted && strstr(line, "was truncated or deleted, or") != NULL);
 }
 
-/* A broker also reports the corruption of the leader that it copies from. */
-static bool may_be_about_peer(const struct world *w, const char *line)
+/* A broker also reports the injected corruption of a leader that it copies
+ * from, and of the bucket. */
+static bool may_be_elsewhere(const struct world *w, const char *line)
 {
-    return nemesis_rots(w, w->plan.rotten) &&
-           strstr(line, "state transfer cancelled") != NULL;
+    return (nemesis_rots(w, w->plan.rotten) &&
+            strstr(line, "state transfer cancelled") != NULL) ||
+           (w->options.tier && strstr(line, "object") != NULL);
 }
 
 static void on_log(void *arg, struct sim_node *node, const char *line)
@@ -44,7 +46,7 @@ static void on_log(void *arg, struct sim_node *node, const char *line)
     const struct world *w = arg;
     const struct whole_broker *b = healthy_broker(w, node);
     if (b != NULL && strcasestr(line, "corrupt") != NULL &&
-        !has_other_cause(b, line) && !may_be_about_peer(w, line)) {
+        !has_other_cause(b, line) && !may_be_elsewhere(w, line)) {
         sim_fail(w->sim, "b%d logs corruption that does not exist: %s", b->at,
                  line);
     }
