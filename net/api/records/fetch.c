@@ -29,13 +29,14 @@ static bool is_long_poll(const struct fetch_call *call)
 
 /* ---- taking the request apart -------------------------------------------- */
 /* A link would take a missing marker for lost records. The links and backups of
- * earlier releases are known only by their client ids. */
+ * earlier releases are known only by their client ids. librdkafka skips a
+ * marker itself, and commits past it, but not past an empty batch. */
 static enum roll_marker_handling roll_marker_handling(
     const struct fetch_call *call)
 {
     enum client_role role = request_reader_role(call->rq);
     if (call->in.include_roll_markers || role == ROLE_LINK ||
-        role == ROLE_BACKUP) {
+        role == ROLE_BACKUP || call->rq->client->librdkafka) {
         return ROLL_MARKERS_RETURNED;
     }
     return call->rq->api_version >= FIRST_VERSION_WITH_EMPTY_BATCH

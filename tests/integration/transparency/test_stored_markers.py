@@ -35,7 +35,7 @@ LOGS = {
     "tiered-last": "-rrM",
 }
 # These commit their position. The others commit the offset after the last record.
-PASS_A_LAST_MARKER = {"java", "kafka-python"}
+PASS_A_LAST_MARKER = {"java", "kafka-python", "librdkafka"}
 # Reading these few batches takes fewer fetches than this. A spinning consumer sends thousands.
 MAX_EARLY_FETCHES = 100
 
@@ -172,6 +172,5 @@ def test_consumer_passes_markers(cluster, client):
 
 @pytest.mark.parametrize("topic, log", logs_of("kcat").items())
 def test_kcat_reaches_the_end(cluster, topic, log):
-    """Debian's librdkafka sends Fetch version 11, and needs a batch to pass a last marker."""
     printed = run(["kcat", "-b", cluster.bootstrap, "-C", "-t", topic, "-e", "-f", "%o "], PATIENCE)
     assert printed.split() == [b"%d" % offset for offset, kind in enumerate(log) if kind == "r"]
