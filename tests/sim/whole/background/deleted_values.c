@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/codec/be.h"
+#include "base/limits.h"
 #include "base/mem.h"
 #include "broker/shard/shard.h"
 #include "partition/partition_impl.h"
@@ -178,6 +179,22 @@ static bool is_kept(const char *path)
            strstr(path, "/diverged/") != NULL;
 }
 
+/* After a forced recovery of the metadata, a broker cannot tell a deleted topic
+ * from one that the metadata has lost, and keeps its directory. */
+static bool is_stray(const struct search *s, const char *path)
+{
+    char mark[LIMIT_PATH];
+    void *text = NULL;
+    const char *name = strrchr(path, '/');
+    if (s->world->result.forced == 0 || name == NULL) {
+        return false;
+    }
+    snprintf(mark, sizeof mark, "%.*s/stray", (int)(name - path), path);
+    bool is_marked = sim_disk_durable(s->broker->node, mark, &text) > 0;
+    mem_free(text);
+    return is_marked;
+}
+
 /* corruption/bad_segment.c copies files into other partitions' directories. */
 static bool is_planted(const struct search *s, const struct value *v,
                        const char *path)
@@ -225,7 +242,8 @@ static void search_file(void *arg, const char *path, uint64_t listed_size)
         at = tag - bytes;
         const struct value *v =
             value_of(s->world->deleted_values, tag, size - at);
-        if (v != NULL && v->deletion != NULL && !is_planted(s, v, path)) {
+        if (v != NULL && v->deletion != NULL && !is_planted(s, v, path) &&
+            !is_stray(s, path)) {
             note_found(s, v, path);
         }
     }
