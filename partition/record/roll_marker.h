@@ -8,6 +8,7 @@
 
 /* No producer has this id. */
 #define ROLL_MARKER_PRODUCER_ID INT64_MAX
+#define ROLL_MARKER_BYTES 78
 
 static inline bool is_roll_marker(int16_t attributes, int64_t producer_id)
 {

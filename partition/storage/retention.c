@@ -49,6 +49,8 @@
 /* How often retention and expiry are looked at: well below any time a user
  * would set, and cheap (no file is touched). */
 #define MAINTENANCE_MS 5000
+/* Erasure takes several passes, which must fit into its deadline. */
+#define PASSES_PER_ERASE_INTERVAL 4
 /* Leaves the loop and the disk to others between rounds that hurry. */
 #define SOON_MS 50
 
@@ -639,6 +641,11 @@ void retention_start_shard(struct partition_shard *shard)
     env_timer_init(o->env, &shard->retention.timer, retention_run, shard);
     if (o->retention_check_ms == 0 || o->retention_check_ms > MAINTENANCE_MS) {
         o->retention_check_ms = MAINTENANCE_MS;
+    }
+    uint64_t erasure_ms = o->erase_ms / PASSES_PER_ERASE_INTERVAL;
+    erasure_ms = erasure_ms > SOON_MS ? erasure_ms : SOON_MS;
+    if (o->erase_ms > 0 && o->retention_check_ms > erasure_ms) {
+        o->retention_check_ms = (uint32_t)erasure_ms;
     }
     env_timer_start(&shard->retention.timer, o->retention_check_ms);
 }

@@ -3,6 +3,7 @@
 #include "base/env/env_clock.h"
 #include "base/log/log.h"
 #include "partition/partition_impl.h"
+#include "partition/record/roll_marker.h"
 
 /* Records of unknown age are due after this part of the interval. Otherwise
  * every restart or move would postpone their erasure. */
@@ -126,11 +127,18 @@ static bool may_close_by_itself(const struct partition *p)
            clocks_agree(active->first_timestamp, log_state_first_ms(active));
 }
 
+/* Release 0.6.0 has closed the previous segment, and no record has followed. */
+static bool has_only_roll_marker(const struct log_state *active)
+{
+    return active->position == ROLL_MARKER_BYTES && active->running_max < 0 &&
+           active->next.v == active->base.v + 1;
+}
+
 static bool active_exceeds_lag(const struct partition *p)
 {
     const struct log_state *active = flush_state(&p->flush);
     return active->position > 0 && p->log.start.v < p->log.end.v &&
-           !may_close_by_itself(p) &&
+           !may_close_by_itself(p) && !has_only_roll_marker(active) &&
            exceeds_lag(p, log_state_first_ms(active));
 }
 

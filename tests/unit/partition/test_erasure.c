@@ -252,6 +252,19 @@ START_TEST(test_erasure__followers_with_other_segments)
 }
 END_TEST
 
+START_TEST(test_erasure__short_interval)
+{
+    begin(13);
+    erase_ms = 2000;
+    start_with_preferred_leader();
+    ck_assert(produce_until(30, 60));
+    trim(20); /* takes a second */
+    sim_run_for(sim, 3 * erase_ms * SIM_MS - SIM_S);
+    expect_erased_below(20);
+    end();
+}
+END_TEST
+
 START_TEST(test_erasure__restarts_do_not_postpone_the_rewrite)
 {
     begin(8);
@@ -585,6 +598,7 @@ int main(void)
         tcase, test_erasure__last_record_stays_until_another_follows, 0, 6);
     tcase_add_loop_test(tcase, test_roll__segments_of_one_name_are_alike, 0,
                         12);
+    tcase_add_test(tcase, test_erasure__short_interval);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

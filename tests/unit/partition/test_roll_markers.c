@@ -193,6 +193,19 @@ START_TEST(test_roll_markers__a_link_gets_every_offset)
 }
 END_TEST
 
+START_TEST(test_roll_markers__a_last_one_is_not_due_for_compaction)
+{
+    begin(IN_SEGMENTS);
+    world_set_topic("t", "cleanup.policy", "compact");
+    world_set_topic("t", "max.compaction.lag.ms", "1000");
+    WORLD_AWAIT(segments_compacted(&leader()->segments).v > 0);
+    world_run_ms(10000);
+    ck_assert_int_eq(flush_state(&leader()->flush)->base.v, END - 1);
+    ck_assert_uint_eq(leader()->erasure.compaction_due_ms, 0);
+    world_end();
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("roll_markers");
@@ -202,6 +215,8 @@ int main(void)
                         N_PLACES);
     tcase_add_loop_test(tcase, test_roll_markers__a_link_gets_every_offset, 0,
                         N_PLACES);
+    tcase_add_test(tcase,
+                   test_roll_markers__a_last_one_is_not_due_for_compaction);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
