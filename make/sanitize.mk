@@ -33,7 +33,7 @@ SANITIZED_UNITS := $(addprefix $(SANITIZED_B)/unit/test_, \
   acl admission backup base batch checkpoint config confluent connection \
   delivery fetch_session foreign_batch http jwt link_client link_decide \
   log_compare metadata_image mirror partition producer_state proxy_header sasl \
-  scram share_group tls transactions wal_receipt wire \
+  roll_markers scram share_group tls transactions wal_receipt wire \
   avro json_schema protobuf store_model)
 .PHONY: sanitized-build sanitized-unit sanitized-corpus sanitized-sim sanitized-brief \
   sanitized-links

@@ -43,7 +43,8 @@ UNIT_SLOW := $(addprefix $(B)/unit/test_, \
   read_cache wal_crash wal_receipt deleted_files store_rules checker raft_random \
   tier_rebuild roster_cluster coordinator data_dirs compaction diverged wrong_clock \
   next_step demotion undelete certificates delivery_model confluent_sim link_fetcher \
-  share_survival link_roles dead_letters batch write_scheduling fetch_idle migration busy_disks)
+  share_survival link_roles dead_letters batch write_scheduling fetch_idle migration busy_disks \
+  erasure copy_space removed_segments)
 UNIT_QUICK := $(filter-out $(UNIT_SLOW),$(UNIT_BIN))
 
 # Compiling these takes longer than running their own code.

@@ -188,6 +188,8 @@ static struct broker_stats *some_numbers(void)
     r->log_written = r->log_files = r->log_bytes = r->log_bytes_max = 16;
     r->log_bypassed = r->isr_shrinks = r->isr_expands = 16;
     r->corrupt_logs = n->net->failed_logins = n->offline_dirs = 1;
+    n->copies = (struct disk_copy_stats){1, 2, 3};
+    n->erasure = (struct erasure_health){.status.age_ms = 1, .deadline_ms = 2};
     n->kept.known = true;
     for (int i = 0; i < KEPT_REASONS; i++) {
         n->kept.of[i] = (struct kept_size){1, 100};

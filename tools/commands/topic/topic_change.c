@@ -178,7 +178,8 @@ static int tell_failed(const struct cli *cli,
             p->err == RD_KAFKA_RESP_ERR_POLICY_VIOLATION) {
             return cli_fail(cli, EXIT_REFUSED,
                             "Topic %s cannot be trimmed: it is an internal "
-                            "topic, or its cleanup.policy does not include "
+                            "topic, a mirror (trim its source), or its "
+                            "cleanup.policy does not include "
                             "delete (%s, %d; bootstrap server %s).",
                             p->topic, rd_kafka_err2name(p->err), (int)p->err,
                             client_addresses(cli));
