@@ -36,7 +36,11 @@ static bool has_other_cause(const struct whole_broker *b, const char *line)
  * from, and of the bucket. */
 static bool may_be_elsewhere(const struct world *w, const char *line)
 {
-    return (nemesis_rots(w, w->plan.rotten) &&
+    bool has_bad_source = false;
+    for (int i = 0; i < w->plan.n_brokers; i++) {
+        has_bad_source |= nemesis_rots(w, i) || w->brokers[i].second_fails;
+    }
+    return (has_bad_source &&
             strstr(line, "state transfer cancelled") != NULL) ||
            (w->options.tier && strstr(line, "object") != NULL);
 }
