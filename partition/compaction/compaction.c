@@ -432,6 +432,13 @@ static void leaving_done(struct env_work *work)
     mem_free(l);
 }
 
+/* A failed erasure must be repeated within its deadline. */
+static uint64_t retry_delay_ms(const struct compaction *k)
+{
+    uint64_t ms = k->partition->shard->options.erase_ms / 4;
+    return is_erasure(k) && ms < AGAIN_MS ? ms : AGAIN_MS;
+}
+
 static void compaction_end(struct compaction *k)
 {
     struct partition *p = k->partition;
@@ -457,7 +464,7 @@ static void compaction_end(struct compaction *k)
         partition_delay_compaction(p, SPACE_AGAIN_MS);
     } else if (k->status != ERR_OK ||
                (!k->changed && !further && !k->c.frames_only)) {
-        p->compaction.not_before_ms = env_now_ms(p->env) + AGAIN_MS;
+        p->compaction.not_before_ms = env_now_ms(p->env) + retry_delay_ms(k);
     }
     p->compaction.run = NULL;
     files_cancel(p, JOB_COMPACTION_SWITCH);

@@ -36,7 +36,9 @@ static void sweep_away(struct sweep *s, const char *name)
 {
     enum removal_action action = removal_decide(s->cause);
     enum err e = remove_name(s->partition, name, s->cause);
-    if (action != REMOVAL_DELETE) {
+    if (action == REMOVAL_DELETE && e != ERR_OK && e != ERR_NOT_FOUND) {
+        leftovers_retry(s->partition);
+    } else if (action != REMOVAL_DELETE) {
         s->partition->leftovers.aside |= action == REMOVAL_SET_ASIDE;
         s->renamed += e == ERR_OK;
         s->status = s->status == ERR_OK ? e : s->status;
@@ -112,8 +114,11 @@ static void sweep_name(void *arg, const char *name)
                 partition_segment_at(p, partition_segment_find(p, file.base)));
         }
     } else if (spare) {
-        remove_name(p, name,
-                    (struct removal_cause){.reason = REMOVAL_OBSOLETE});
+        if (remove_name(p, name,
+                        (struct removal_cause){.reason = REMOVAL_OBSOLETE}) ==
+            ERR_IO) {
+            leftovers_retry(p);
+        }
     } else if (!all && is_last_copy(p, &file, suffix)) {
         struct removal_cause cause = s->cause;
         cause.facts |= REMOVAL_LAST_COPY;
@@ -187,6 +192,9 @@ void leftovers_adopt(struct partition *p, struct partition *copy)
     struct leftovers *found = &copy->leftovers;
     p->leftovers.aside = found->aside;
     p->leftovers.keep = found->keep;
+    if (found->sweep_at.v != 0) {
+        leftovers_retry(p);
+    }
     for (size_t i = 0; i < found->n_corrupt; i++) {
         corruption_note(p,
                         (struct corrupt_segment){.segment = found->corrupt[i]});
@@ -235,6 +243,13 @@ void leftovers_expect(struct partition *p)
     p->leftovers.sweep_at.v = flush_state(&p->flush)->index.v + 1;
 }
 
+void leftovers_retry(struct partition *p)
+{
+    if (p->leftovers.sweep_at.v == 0) {
+        p->leftovers.sweep_at = flush_state(&p->flush)->index;
+    }
+}
+
 /* The job may have written a segment list that names its files. */
 static void sweep_job_run(struct env_work *work)
 {
@@ -257,7 +272,7 @@ static void sweep_job_done(struct env_work *work)
     struct partition *p = job->partition;
     files_release(p, JOB_SWEEP);
     segments_written(p, job->list_status);
-    if (job->status == ERR_OK) {
+    if (job->status == ERR_OK && job->copy->leftovers.sweep_at.v == 0) {
         p->leftovers.sweep_at.v = 0;
     }
     load_copy_free(job->copy);

@@ -53,6 +53,9 @@ void leftovers_adopt(struct partition *p, struct partition *copy);
 /* Call when a flush or a transfer has ended without a checkpoint that names its
  * files. They may hold records that are deleted later. */
 void leftovers_expect(struct partition *p);
+/* Call when a file that no checkpoint names could not be deleted. The same on a
+ * worker's copy. */
+void leftovers_retry(struct partition *p);
 /* Deletes those files and the .aside files on a worker, once the replica has
  * recovered its log. */
 void leftovers_maintain(struct partition *p);

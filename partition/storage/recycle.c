@@ -73,17 +73,26 @@ void recycle_free(struct partition *p)
 /* ---- removing spares ----------------------------------------------------- */
 static void remove_run(struct env_work *work)
 {
-    const struct recycle_job *job = work->arg;
+    struct recycle_job *job = work->arg;
     char path[LIMIT_PATH];
     segment_path(path, job->partition->dir, job->base.v, SEGMENT_SPARE);
-    removal_discard(job->partition->env, path, REMOVAL_OBSOLETE);
+    job->status = removal_discard(job->partition->env, path, REMOVAL_OBSOLETE);
+}
+
+static void remove_done(struct env_work *work)
+{
+    const struct recycle_job *job = work->arg;
+    if (job->status != ERR_OK && job->status != ERR_NOT_FOUND) {
+        leftovers_retry(job->partition);
+    }
+    job_free(work);
 }
 
 static void spare_remove(struct partition *p, kafka_offset base)
 {
     if (!partition_is_closed(p) && !raft_disk_is_dead(p->disk)) {
         job_submit((struct recycle_job){.partition = p, .base = base},
-                   remove_run, job_free);
+                   remove_run, remove_done);
     }
 }
 

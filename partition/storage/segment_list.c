@@ -200,6 +200,7 @@ void segments_adopt(struct partition *p, struct segment *list, size_t n,
 struct removal {
     struct env_work work;
     struct partition *partition;
+    bool failed;
     size_t n;
     struct removed_segment {
         struct segment segment;
@@ -239,7 +240,9 @@ static void removal_run(struct env_work *work)
         const struct partition *p = r->partition;
         const struct removed_segment *s = &r->segments[i];
         if (removal_decide(s->cause) == REMOVAL_DELETE) {
-            removal_apply_segment(p->env, p->dir, &s->segment, s->cause);
+            enum err e =
+                removal_apply_segment(p->env, p->dir, &s->segment, s->cause);
+            r->failed |= e != ERR_OK && e != ERR_NOT_FOUND;
         } else {
             leftovers_save_segment(p, &s->segment, &s->cause);
         }
@@ -250,6 +253,9 @@ static void removal_done(struct env_work *work)
 {
     struct removal *r = work->arg;
     struct partition *p = r->partition;
+    if (r->failed) {
+        leftovers_retry(p);
+    }
     mem_free(r);
     segments_removal_ended(p);
     partition_unref(p);
