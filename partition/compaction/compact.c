@@ -924,9 +924,10 @@ void compact_output_end(struct compact *c, bool keep)
         env_file_close(o->side);
     }
     if (!keep) {
-        removal_apply_segment(
+        enum err e = removal_apply_segment(
             c->env, c->dir, &o->segment,
             (struct removal_cause){.reason = REMOVAL_UNFINISHED});
+        c->has_leftovers |= e != ERR_OK && e != ERR_NOT_FOUND;
     }
     batch_rewriter_free(&o->rewriter);
     buffer_free(&o->bytes);

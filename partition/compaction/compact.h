@@ -89,8 +89,9 @@ struct compact {
     kafka_offset log_start;
     /* the segment being read */
     struct segment_view view;
-    uint64_t slot; /* where to go on; 0: at its beginning */
-    bool full;     /* the scan ended before its end */
+    uint64_t slot;      /* where to go on; 0: at its beginning */
+    bool full;          /* the scan ended before its end */
+    bool has_leftovers; /* an unfinished output could not be deleted */
     struct compact_output *out;
     uint64_t bytes_read;
     uint64_t other_slots; /* seen by compact_find_change in this segment */

@@ -413,12 +413,14 @@ struct leaving {
     struct compact c;
     struct compaction_grant memory;
     struct disk_disposable output;
+    bool has_leftovers;
 };
 
 static void leaving_run(struct env_work *work)
 {
     struct leaving *l = work->arg;
     compact_output_end(&l->c, false);
+    l->has_leftovers = l->c.has_leftovers;
     compact_free(&l->c);
 }
 
@@ -428,6 +430,9 @@ static void leaving_done(struct env_work *work)
     compaction_memory_give(l->partition->shard->options.compaction_memory,
                            &l->memory);
     disk_disposable_deleted(&l->output);
+    if (l->has_leftovers) {
+        leftovers_retry(l->partition);
+    }
     partition_unref(l->partition);
     mem_free(l);
 }

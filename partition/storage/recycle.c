@@ -141,6 +141,9 @@ static void keep_done(struct env_work *work)
     } else {
         spare_remove(p, job->base);
     }
+    if (job->status != ERR_OK) {
+        leftovers_retry(p);
+    }
     if (job->status == ERR_IO) { /* a flush's fsync may now miss this error */
         partition_write_failed(p, "a recycled segment", job->status);
     }

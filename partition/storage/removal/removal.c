@@ -298,8 +298,11 @@ enum err removal_apply_segment(struct env *env, const char *dir,
     enum err e = removal_apply(env, path, cause);
     segment_file(path, dir, segment, "side");
     cause.facts &= ~(unsigned)REMOVAL_RECYCLABLE;
-    removal_apply(env, path, cause);
-    return e;
+    enum err index = removal_apply(env, path, cause);
+    return (e == ERR_OK || e == ERR_NOT_FOUND) && index != ERR_OK &&
+                   index != ERR_NOT_FOUND
+               ? index
+               : e;
 }
 
 /* ---- replacing and cutting ----------------------------------------------- */

@@ -72,7 +72,8 @@ enum err removal_apply(struct env *env, const char *path,
 enum err removal_discard(struct env *env, const char *path,
                          enum removal_reason reason);
 /* removal_apply for a segment's .log file, and then for its index, which is
- * never recycled. Returns the result for the .log file. */
+ * never recycled. The index has copies of the last records, so its failure
+ * counts too, unless it is only missing. */
 struct segment;
 enum err removal_apply_segment(struct env *env, const char *dir,
                                const struct segment *segment,

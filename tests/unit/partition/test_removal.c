@@ -140,6 +140,25 @@ START_TEST(test_removal__names_of_a_removed_segment)
 }
 END_TEST
 
+static void fail_to_remove(struct env *e, void *nth)
+{
+    put(DIR, BASE ".log", 10);
+    put(DIR, BASE ".side", 10);
+    sim_disk_fail_nth(node, SIM_DISK_NAME, (uint64_t) * (int *)nth);
+    ck_assert_int_eq(removal_apply_segment(
+                         e, DIR, &(struct segment){.base = {5}},
+                         (struct removal_cause){.reason = REMOVAL_EXPIRED}),
+                     ERR_IO);
+    ck_assert_str_eq(names(DIR),
+                     *(int *)nth == 1 ? BASE ".log " : BASE ".side ");
+}
+
+START_TEST(test_removal__reports_either_file_that_stays)
+{
+    sim_node_call(node, 0, fail_to_remove, &_i);
+}
+END_TEST
+
 static void keep_twice(struct env *e, void *arg)
 {
     struct removal_cause unusable = {.reason = REMOVAL_UNUSABLE};
@@ -330,6 +349,7 @@ int main(void)
                         REMOVAL_REASONS);
     tcase_add_loop_test(tc, test_removal__names_of_a_removed_segment, 0,
                         sizeof outcomes / sizeof outcomes[0]);
+    tcase_add_loop_test(tc, test_removal__reports_either_file_that_stays, 1, 3);
     tcase_add_test(tc, test_removal__keeps_earlier_copies);
     tcase_add_test(tc, test_removal__directories);
     tcase_add_loop_test(tc, test_removal__never_replaces_a_saved_file, 0, 3);
