@@ -3,9 +3,14 @@
 #include <stdio.h>
 
 #include "tools/cli/row.h"
+#include "tools/client/loop.h"
 #include "tools/commands/node/node_disks.h"
 #include "tools/commands/node/node_plan.h"
 #include "tools/commands/node/node_command.h"
+
+/* After a move or an election, brokers learn the new ISR from its leader. */
+#define ISR_WAIT_MS 3000
+#define ISR_POLL_MS 100
 
 static int reject(const struct cli *cli, const json_t *row, const char *why)
 {
@@ -103,12 +108,50 @@ static int put_first(const struct cli *cli, const struct nodes *nodes,
     return EXIT_DONE;
 }
 
+/* Whether a running broker that could lead the partition is not in its ISR. */
+static bool awaits_isr(const struct nodes *nodes,
+                       const struct metadata_response_partition *p, int32_t id)
+{
+    if (id < 0 && node_plan_successor(nodes, p, p->leader_id) >= 0) {
+        return false;
+    }
+    for (int k = 0; k < p->n_replica_nodes; k++) {
+        const struct node *n = nodes_find(nodes, p->replica_nodes[k]);
+        if (n != NULL && n->up && (id < 0 || n->id == id) &&
+            !nodes_among(p->isr_nodes, p->n_isr_nodes, n->id)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool any_awaits_isr(const struct nodes *nodes, const json_t *rows,
+                           int32_t id)
+{
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        const struct metadata_response_partition *p =
+            partition_of_row(nodes, json_array_get(rows, i));
+        if (p != NULL && awaits_isr(nodes, p, id)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 int partition_target_lead(const struct cli *cli, json_t *rows, int32_t leader)
 {
     struct nodes nodes;
     int status = EXIT_DONE;
-    if (!query(cli, leader, &nodes, &status)) {
-        return status;
+    int64_t end = cli_now_ms() + ISR_WAIT_MS;
+    for (;;) {
+        if (!query(cli, leader, &nodes, &status)) {
+            return status;
+        }
+        if (cli_now_ms() >= end || !any_awaits_isr(&nodes, rows, leader)) {
+            break;
+        }
+        nodes_free(&nodes);
+        loop_sleep(ISR_POLL_MS);
     }
     for (size_t i = 0; i < json_array_size(rows) && status == EXIT_DONE; i++) {
         status = put_first(cli, &nodes, json_array_get(rows, i), leader);
