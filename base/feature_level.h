@@ -59,6 +59,8 @@ enum level {
     /* A control entry closes a partition's active segment
      * (partition/storage/erasure/roll.h). */
     LEVEL_ROLL_ENTRIES,
+    /* A checkpoint can list only changes (raft/log/checkpoint/delta.h). */
+    LEVEL_CHECKPOINT_DELTAS = LEVEL_ROLL_ENTRIES,
     LEVEL_END
 };
 #define LEVEL_OLDEST LEVEL_NONE

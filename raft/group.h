@@ -210,6 +210,7 @@ struct raft_host_options {
     const char *dir;     /* of this shard: log files, checkpoints */
     bool log_must_exist; /* it was made before: ERR_LOST when it is missing */
     unsigned shard;
+    unsigned n_shards; /* that share the disks; 0 counts as 1 */
     node_id node;
     struct uuid directory;
     struct transport *transport;
@@ -300,6 +301,9 @@ bool raft_host_may_open(struct raft_host *host, const struct partition_id *id);
 /* Where its state machine settles (raft/host/disk.h); NULL, as at first: on the
  * disk of the log. */
 void group_set_disk(struct group *group, struct raft_disk *disk);
+/* The state machine needs its files: the entries so far are flushed when they
+ * are `ms` old, though not sooner than `settle_ms`. */
+void group_flush_within(struct group *group, uint64_t ms);
 /* The state that a group was settled with last, as its state machine made it,
  * also of one that nobody has opened; NULL: it has none. */
 const uint8_t *raft_host_settled(struct raft_host *host,

@@ -185,6 +185,7 @@ enum err shard_open(struct broker_shard *s)
         .dir = dir,
         .log_must_exist = b->layout.recorded,
         .shard = s->index,
+        .n_shards = b->options.n_shards,
         .node = b->identity.node,
         .directory = b->identity.directory,
         .transport = s->transport,

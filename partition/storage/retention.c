@@ -603,6 +603,7 @@ static void maintain(struct partition *p)
     files_poll(p);
     erasure_maintain(p);
     if (p->life == PARTITION_OPEN && !flush_is_unusable(&p->flush)) {
+        flush_maintain(p);
         retention_remove(p);
         future_timestamps_check(p);
         leftovers_maintain(p);

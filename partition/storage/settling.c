@@ -285,6 +285,8 @@ enum err settled_restore(void *sm, log_index settled, raft_term_t term,
 
 /* ---- settle -------------------------------------------------------------- */
 #define TIERED_SEGMENT_MIN ((uint64_t)1 << 20)
+/* A flush may take this part of the time that an upload or compaction has. */
+#define PROMISED_TIME_PART 4
 
 struct settle_context {
     struct settle settle;
@@ -805,6 +807,35 @@ void flush_request_snapshot(struct partition *p)
 {
     p->flush.snapshot_wanted = true;
     retention_touch(p);
+}
+
+/* The age of unflushed entries at which some job needs them in the files. */
+static uint64_t needed_at_age_ms(const struct partition *p)
+{
+    const struct partition_config *c = &p->config;
+    uint64_t ms = UINT64_MAX;
+    if (partition_local_start(p).v > flush_local_start(&p->flush).v ||
+        p->log.start.v > p->flush.log_start.v || roll_is_pending(p) ||
+        p->flush.snapshot_wanted ||
+        (p->flush.bad_snapshot.v != 0 &&
+         p->flush.bad_snapshot.v == p->flush.state.snapshot_index.v)) {
+        return 0;
+    }
+    if (c->tier.enabled && partition_role(p).is_leader) {
+        ms = p->shard->options.tier.upload_interval_ms / PROMISED_TIME_PART;
+    }
+    if (c->cleanup_compact && c->max_compaction_lag_ms > 0) {
+        uint64_t lag = (uint64_t)c->max_compaction_lag_ms / PROMISED_TIME_PART;
+        ms = lag < ms ? lag : ms;
+    }
+    return ms;
+}
+
+void flush_maintain(struct partition *p)
+{
+    if (p->group != NULL && p->log.applied.v > p->flush.state.index.v) {
+        group_flush_within(p->group, needed_at_age_ms(p));
+    }
 }
 
 /* ---- invariants ---------------------------------------------------------- */

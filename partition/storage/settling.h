@@ -108,6 +108,8 @@ MUST_USE enum err settled_decode(const uint8_t *blob, uint32_t size,
                                  struct tier_list *tier);
 /* The next flush writes the state snapshot again. */
 void flush_request_snapshot(struct partition *p);
+/* Call periodically. Requests an early flush if a job depends on it. */
+void flush_maintain(struct partition *p);
 void flush_check(const struct partition *p);
 
 #endif

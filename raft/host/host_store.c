@@ -494,10 +494,9 @@ static enum err open_log(struct raft_host *host, struct recovery *r)
         options.expect.checkpoint_seq = r->checkpoint.seq;
         options.expect.position = r->checkpoint.position;
         options.expect.unproven = checkpoint_has_unproven(&r->checkpoint);
-        flush_found_checkpoint(host, r->checkpoint.seq);
         host->level = host->level_saved = r->checkpoint.level;
     }
-    flush_found_checkpoint(host, r->checkpoint.newest_seq);
+    flush_found_checkpoint(host, &r->checkpoint);
     host->store.recovery = r;
     e = wal_open(&options, &log_ops, host, settled_of, &host->wal);
     host->store.recovery = NULL;

@@ -30,7 +30,6 @@
 #include "raft/host/host_store.h"
 #include "raft/core/io.h"
 #include "raft/group/group_impl.h"
-#include "raft/log/log_chunk.h"
 #include "raft/log/watch/wal_watch.h"
 
 /* Rounds begin at least this far apart, so that due groups accumulate. */
@@ -191,6 +190,7 @@ static void scratch_prepare(struct settle_lane *lane, uint64_t bytes)
 
 void settle_free(struct raft_host *host)
 {
+    checkpoint_writer_free(&host->flush.writer);
     scratch_free(&host->flush.lane);
     for (struct raft_disk *d = host->disks; d != NULL; d = d->next) {
         scratch_free(d->lane);
@@ -283,143 +283,11 @@ static void look_at_disks(struct raft_host *host)
         look_whether_it_hangs(host, d, stood_still);
 }
 
-/* ---- what is due --------------------------------------------------------- */
+/* ---- the tick ------------------------------------------------------------ */
 
-/* Groups wait for more bytes the longer the fewer they are: what waits is held
- * in the log buffer. */
-#define UNSETTLED_BYTES ((uint64_t)24 << 20)
-#define UNSETTLED_LEAST ((uint64_t)64 << 10)
-/* Beyond so much for each, all together wait for this part of the buffer at
- * most: producers go on while a round is written. */
-#define UNSETTLED_PLAIN ((uint64_t)1 << 20)
-#define UNSETTLED_PART 8
-/* With this many more the time is doubled, tripled, up to the most. */
+/* With this many dirty Raft groups, only every few ticks visit them. */
 #define MANY_DIRTY 512
-#define SETTLE_MS_MANY 30000
 #define MANY_TICKS 5
-/* A Raft group is due when this many eighths of the log buffer have been filled
- * after its oldest unflushed entry. The rest takes the writes during the flush.
- * Without this rule, many small Raft groups fill the buffer before any is due.
- */
-#define BUFFER_EIGHTHS_DUE 4
-#define BUFFER_EIGHTHS_NEARLY_DUE 3
-
-static uint64_t due_bytes(const struct raft_host *host)
-{
-    uint64_t most = host->options.settle_bytes;
-    uint64_t n = host->lists[LIST_DIRTY].n + 1u, share = UNSETTLED_BYTES / n;
-
-    if (share > UNSETTLED_PLAIN && host->wal != NULL) {
-        uint64_t part = wal_buffer_bytes_max(host->wal) / UNSETTLED_PART / n;
-
-        part = part > UNSETTLED_PLAIN ? part : UNSETTLED_PLAIN;
-        share = part < share ? part : share;
-    }
-    share = share < UNSETTLED_LEAST ? UNSETTLED_LEAST : share;
-    return share < most ? share : most;
-}
-
-/* And longer: a partition costs a round the same for one record or a thousand.
- */
-static uint64_t due_ms(const struct raft_host *host)
-{
-    uint64_t ms = host->options.settle_ms;
-    uint64_t more = ms * host->lists[LIST_DIRTY].n / MANY_DIRTY;
-    uint64_t most = ms > SETTLE_MS_MANY ? ms : SETTLE_MS_MANY;
-
-    return ms + more < most ? ms + more : most;
-}
-
-static uint64_t unsettled_bytes(const struct group *g)
-{
-    return entry_table_bytes(&g->table, g->settled, g->applied);
-}
-
-/* Entries without content (no-ops of elections) are worth no file: they settle
- * with what follows them, or when the log wants its file back. */
-static bool has_content(const struct group *g)
-{
-    return unsettled_bytes(g) > 0;
-}
-
-static bool holds_old_chunk(const struct group *g, unsigned eighths)
-{
-    const struct entry_slot *oldest = entry_table_at(&g->table, g->settled + 1);
-
-    return g->host->wal != NULL && oldest != NULL &&
-           oldest->place.chunk != NULL &&
-           log_chunk_age_bytes(oldest->place.chunk) >=
-               wal_buffer_bytes_max(g->host->wal) / 8 * eighths;
-}
-
-/* Whether the oldest unflushed entry has waited for `ms`, or for `eighths` of
- * the log buffer to be filled. */
-static bool has_waited(const struct group *g, uint64_t ms, unsigned eighths)
-{
-    return has_content(g) && g->flush.dirty_ms != 0 &&
-           (group_now(g) - g->flush.dirty_ms >= ms ||
-            holds_old_chunk(g, eighths));
-}
-
-static void due_push(struct group *g)
-{
-    if (!g->flush.in_progress && g->life == GROUP_OPEN)
-        group_list_add(g, LIST_DUE);
-}
-
-static void dirty_since(struct group *g, uint64_t ms)
-{
-    g->flush.dirty_ms = ms;
-    if (g->life == GROUP_OPEN)
-        group_list_add(g, LIST_DIRTY);
-}
-
-void settle_check(struct group *g)
-{
-    if (catchup_ready(g)) {
-        due_push(g);
-        return;
-    }
-    if (g->applied <= g->settled || catchup_holds_files(g))
-        return;
-    if (g->flush.wanted || unsettled_bytes(g) >= due_bytes(g->host) ||
-        g->applied - g->settled >= LIMIT_RAFT_ENTRIES / 8 ||
-        has_waited(g, due_ms(g->host), BUFFER_EIGHTHS_DUE))
-        due_push(g);
-}
-
-void flush_for_window(struct group *g)
-{
-    g->flush.wanted = g->host->flush.wanted = true;
-}
-
-void flush_for_wal(struct group *g)
-{
-    g->flush.wanted = true;
-    settle_check(g);
-}
-
-void flush_all_content(struct raft_host *host)
-{
-    for (uint32_t i = 0; i < host->n_groups; i++)
-        if (has_content(host->groups[i]))
-            due_push(host->groups[i]);
-}
-
-void settle_mark(struct group *g)
-{
-    if (g->flush.dirty_ms == 0 && has_content(g))
-        dirty_since(g, group_now(g));
-    settle_check(g);
-}
-
-void group_flush_resume(struct group *g)
-{
-    if (g->life != GROUP_OPEN || g->applied <= g->settled)
-        return;
-    g->flush.wanted = true; /* it was due when it was declined */
-    settle_mark(g);
-}
 
 /* What settling all that this group's log holds will write. */
 static uint64_t owed_bytes(const struct group *g)
@@ -460,24 +328,10 @@ void settle_tick(struct raft_host *host)
     }
     owed += catchup_owed(host);
     disk_space_owed(host->options.space, host->options.shard, owed);
-    for (struct raft_disk *d = host->disks; d != NULL; d = d->next)
+    flush_due_by_age(host, NULL, &host->flush.lane.aged_next_ms);
+    for (struct raft_disk *d = host->disks; d != NULL; d = d->next) {
         disk_space_owed(d->space, host->options.shard, d->owed);
-}
-
-/* A round takes along who would soon be due: fewer rounds. */
-static void gather_due(struct raft_host *host)
-{
-    uint64_t bytes = due_bytes(host) / 4;
-    uint64_t half = due_ms(host) / 2;
-    const struct group_list *dirty = &host->lists[LIST_DIRTY];
-
-    for (uint32_t i = 0; i < dirty->n; i++) {
-        struct group *g = dirty->groups[i];
-
-        if (g->applied > g->settled && !catchup_holds_files(g) &&
-            (unsettled_bytes(g) >= bytes ||
-             has_waited(g, half, BUFFER_EIGHTHS_NEARLY_DUE)))
-            due_push(g);
+        flush_due_by_age(host, d, &d->lane->aged_next_ms);
     }
 }
 
@@ -629,8 +483,7 @@ static void transferred_over(struct settle_item *item, bool durable)
     if (durable && g->life == GROUP_OPEN) {
         catchup_switch(g, &item->job);
         wal_settled(g->host->wal, &g->creation.id, item->job.upto);
-        g->flush.wanted = false;
-        g->flush.dirty_ms = 0;
+        flush_mark_clean(g);
     } else {
         catchup_settle_failed(g, &item->job);
     }
@@ -665,10 +518,7 @@ static void item_over(struct settle_item *item, bool durable)
         g->blob = mem_alloc(g->blob_size);
         if (g->blob_size > 0)
             memcpy(g->blob, item->job.blob, g->blob_size);
-        g->flush.wanted = false;
-        g->flush.dirty_ms = 0;
-        if (g->applied > g->settled)
-            dirty_since(g, group_now(g));
+        flush_mark_clean(g);
         if (g->life == GROUP_OPEN)
             wal_settled(g->host->wal, &g->creation.id, item->job.upto);
     }
@@ -676,7 +526,7 @@ static void item_over(struct settle_item *item, bool durable)
     g->ops->settled(g->sm, &item->job);
     catchup_round_over(g);
     if (g->life == GROUP_OPEN)
-        settle_check(g);
+        settle_mark(g);
 }
 
 /* `status`: of the checkpoint. */
@@ -734,8 +584,8 @@ static void checkpoint_run(struct env_work *work)
 {
     struct settle_checkpoint *c = work->arg;
 
-    c->status =
-        checkpoint_save(c->host->env, c->host->dir, c->seq, c->bytes, c->size);
+    c->status = checkpoint_write(&c->host->flush.writer, c->host->env,
+                                 c->host->dir, c->bytes, c->size);
 }
 
 static void lane_saved(struct settle_lane *lane, enum err status)
@@ -839,18 +689,20 @@ void flush_request_checkpoint(struct raft_host *host)
         host->flush.checkpoint_seq + 1 + (host->flush.checkpoint != NULL);
 }
 
-void flush_found_checkpoint(struct raft_host *host, uint64_t seq)
+void flush_found_checkpoint(struct raft_host *host,
+                            const struct checkpoint *found)
 {
-    if (seq > host->flush.checkpoint_seq)
-        host->flush.checkpoint_seq = seq;
+    ASSERT(found->seq <= found->newest_seq);
+    host->flush.checkpoint_seq = found->newest_seq;
+    host->flush.writer.base_seq = found->base_seq;
 }
 
 enum err settle_checkpoint_again(struct raft_host *host)
 {
     size_t size;
     void *bytes = checkpoint_bytes(host, &size);
-    enum err e = checkpoint_save(host->env, host->dir,
-                                 host->flush.checkpoint_seq + 1, bytes, size);
+    enum err e = checkpoint_write(&host->flush.writer, host->env, host->dir,
+                                  bytes, size);
 
     mem_free(bytes);
     if (err_is_shortage(e))
@@ -1121,8 +973,7 @@ static enum taken item_take(struct group *g, struct settle_item *item,
         return LEFT_OUT; /* until the transfer is over */
     if (g->applied <= g->settled || raft_disk_is_dead(g->disk) ||
         !g->ops->settle_begin(g->sm, &item->job)) {
-        g->flush.wanted = false;
-        g->flush.dirty_ms = 0;
+        flush_mark_clean(g);
         return LEFT_OUT;
     }
     return item_fits(g, &item->job, spent) ? TAKEN : REFUSED;
@@ -1155,7 +1006,7 @@ static void round_take(struct settle_round *round, uint32_t max)
             memset(item, 0, sizeof *item);
             continue;
         }
-        bytes += unsettled_bytes(g);
+        bytes += flush_pending_bytes(g);
         to_write += item->job.bytes;
         waited_for = waited_for || item->transferred || g->flush.wanted;
         item_init(round, item, g);
@@ -1273,7 +1124,7 @@ static bool any_lane_is_free(const struct raft_host *host)
 
 static void lanes_poll(struct raft_host *host, bool now)
 {
-    gather_due(host);
+    flush_due_soon(host);
     /* A job skips the blocks of runs, so their writes must have succeeded. */
     if (!wal_is_bypassing(host->wal) && (now || !yields_to_wal(host)))
         lane_poll(host, NULL, now);

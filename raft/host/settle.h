@@ -10,7 +10,9 @@
 #define RAFT_HOST_SETTLE_H
 
 #include "raft/group.h"
+#include "raft/host/flush_due.h"
 #include "raft/host/stats.h"
+#include "raft/log/checkpoint.h"
 
 struct raft_disk;
 struct settle_round;
@@ -24,6 +26,7 @@ struct settle_checkpoint;
 struct settle_lane {
     struct settle_round *round; /* in progress, or NULL */
     uint64_t next_ms;           /* earliest start of the next round */
+    uint64_t aged_next_ms;      /* the same for the next flush by age */
     bool was_late;              /* the last round took unusually long */
     uint64_t bytes_per_ms;      /* of the last round; 0 if it failed */
     enum err lacks;   /* the resource that the last round ran out of */
@@ -31,19 +34,11 @@ struct settle_lane {
     bool scratch_huge;
 };
 
-struct group_flush {
-    /* Since when the Raft group has had applied but unflushed entries; 0: it
-     * has none. */
-    uint64_t dirty_ms;
-    uint32_t item; /* the Raft group's position in the running round */
-    bool in_progress;
-    bool wanted; /* a flush is needed to free WAL space or memory */
-};
-
 struct host_flush {
     /* The lane of the WAL's disk. Other disks have their own lanes. */
     struct settle_lane lane;
     struct settle_checkpoint *checkpoint; /* being written, or NULL */
+    struct checkpoint_writer writer;      /* used by its worker */
     uint64_t checkpoint_seq;              /* the newest checkpoint's number */
     uint64_t checkpoint_wanted; /* write one until it has this number */
     uint64_t looked_ms;         /* the last check for hung disks */
@@ -78,20 +73,12 @@ static inline bool flush_awaits_checkpoint(const struct host_flush *flush)
 
 /* Requests a checkpoint that begins after this call. */
 void flush_request_checkpoint(struct raft_host *host);
-/* Requests a flush at the next tick, because the Raft group has too many
- * entries in memory. */
-void flush_for_window(struct group *group);
-/* Requests a flush of the Raft group now, so that the WAL can reuse a file. */
-void flush_for_wal(struct group *group);
-/* Makes every Raft group due that has more than no-ops to flush. */
-void flush_all_content(struct raft_host *host);
-/* Records the number of a checkpoint that recovery found, so that new
- * checkpoints get higher numbers. */
-void flush_found_checkpoint(struct raft_host *host, uint64_t seq);
+/* Call with the result of checkpoint_load, so that new checkpoints get higher
+ * numbers and keep the files of the loaded one. */
+void flush_found_checkpoint(struct raft_host *host,
+                            const struct checkpoint *found);
 void flush_check_invariants(const struct group *group);
 
-/* Call after the Raft group has applied entries, so that they get flushed. */
-void settle_mark(struct group *group);
 /* Begins a flush round if one is due. */
 void settle_poll(struct raft_host *host);
 /* Called at every tick, to find the Raft groups that are due by age. */
@@ -99,8 +86,6 @@ void settle_tick(struct raft_host *host);
 /* Called when the WAL's durable position advances. Resumes a flush round that
  * waits for that position. */
 void settle_durable(struct raft_host *host);
-/* Checks whether the Raft group is due for a flush. Called periodically. */
-void settle_check(struct group *group);
 /* Whether a round is in progress on any disk. */
 bool settle_busy(const struct raft_host *host);
 /* Whether a round is in progress on the Raft group's disk. */

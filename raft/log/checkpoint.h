@@ -1,7 +1,12 @@
 /* A shard's checkpoint: for each group what is settled, and a second copy of
- * its creation, term and vote. One file a shard, written whole and atomically;
- * the newest two are kept (checkpoint-<seq>). `checkpoint-copy` repeats the
- * newest, and replaces it if it is missing or corrupt.
+ * its creation, term and vote.
+ *
+ * A checkpoint is a full file, checkpoint-<seq>, or lists the changes since the
+ * last full one, in checkpoint-delta-<seq> (checkpoint/delta.h). Either gets
+ * its name only when it is durable, so an invalid file is corrupt and not torn.
+ * The newest two checkpoints are kept, with the full ones that they need.
+ * `checkpoint-copy` and `checkpoint-delta-copy` repeat the newest of each kind,
+ * and replace it if it is missing or corrupt.
  *
  * The log says which checkpoint its recycling relied on (wal_checkpointed). So
  * when both are unusable the older one serves exactly as long as no
@@ -25,6 +30,8 @@
 #include "base/buffer.h"
 #include "base/feature_level.h"
 #include "raft/group.h"
+
+#define CHECKPOINT_HEADER_BYTES 40
 
 struct checkpoint_group {
     struct group_creation creation;
@@ -50,7 +57,9 @@ struct checkpoint {
     struct checkpoint_group *groups;
     /* of a loaded one: what config and blob point into, and by partition */
     void *bytes;
+    size_t size;
     const struct checkpoint_group **by_id;
+    uint64_t base_seq; /* of one that was loaded from a delta; else 0 */
     /* Set by checkpoint_load, whatever it returns: the highest number that a
      * file has; and whether neither that file nor its copy can be read. */
     uint64_t newest_seq;
@@ -70,6 +79,10 @@ void *checkpoint_encode_end(struct buffer *bytes, size_t *size);
  * release wrote it, out->level is set. Pure. */
 MUST_USE enum err checkpoint_decode(void *bytes, size_t size,
                                     struct checkpoint *out);
+/* The fields of a header, unverified. */
+struct checkpoint checkpoint_header_read(const uint8_t *header);
+/* The length of the group that the bytes begin with; 0 if it is cut off. */
+size_t checkpoint_group_bytes(const uint8_t *bytes, size_t size);
 /* Frees what a loaded checkpoint holds. */
 void checkpoint_free(struct checkpoint *checkpoint);
 
@@ -78,6 +91,21 @@ void checkpoint_free(struct checkpoint *checkpoint);
  * serving. ERR_NOSPACE: nothing happened; ERR_IO. */
 MUST_USE enum err checkpoint_save(struct env *env, const char *dir,
                                   uint64_t seq, const void *bytes, size_t size);
+
+/* Writes a shard's checkpoints, one at a time. Starts zeroed. */
+struct checkpoint_writer {
+    /* The last full checkpoint; empty if the next must be full. */
+    struct buffer base;
+    uint64_t base_seq;
+    uint64_t delta_bytes; /* written since then */
+};
+/* Like checkpoint_save, but writes a delta until the deltas since the last full
+ * checkpoint would add up to a full one. */
+MUST_USE enum err checkpoint_write(struct checkpoint_writer *writer,
+                                   struct env *env, const char *dir,
+                                   const void *bytes, size_t size);
+void checkpoint_writer_free(struct checkpoint_writer *writer);
+
 /* The newest readable checkpoint in `dir`; a damaged newer one is logged.
  * ERR_NOT_FOUND: there is none; ERR_CORRUPT: none can be read. */
 MUST_USE enum err checkpoint_load(struct env *env, const char *dir,

@@ -55,7 +55,9 @@ static void chunk_release(struct log_chunk *chunk)
     buffer->bytes_live -= chunk->size;
     buffer->bytes_count -= chunk->counts;
     buffer->n_live--;
-    if (buffer->closed || chunk->size != buffer->chunk_bytes) {
+    buffer->bytes_tails -= chunk->is_tail ? chunk->size : 0;
+    if (buffer->closed || chunk->is_tail ||
+        chunk->size != buffer->chunk_bytes) {
         chunk_free(chunk);
     } else {
         chunk_keep(chunk);
@@ -148,11 +150,30 @@ void log_buffer_add_page(struct log_buffer *buffer, uint8_t *page)
     }
 }
 
+static struct log_chunk *chunk_new(struct log_buffer *buffer, uint64_t bytes)
+{
+    struct log_chunk *chunk = mem_zalloc(sizeof *chunk);
+    ASSERT(bytes <= UINT32_MAX);
+    chunk->size = (uint32_t)bytes;
+    chunk->counts =
+        bytes < buffer->counts_max ? chunk->size : buffer->counts_max;
+    chunk->data = mem_alloc_aligned(WAL_BLOCK, bytes);
+    chunk->buffer = buffer;
+    return chunk;
+}
+
+static void chunk_count_live(struct log_chunk *chunk)
+{
+    chunk->refs = 1;
+    chunk->buffer->bytes_live += chunk->size;
+    chunk->buffer->bytes_count += chunk->counts;
+    chunk->buffer->n_live++;
+}
+
 struct log_chunk *log_buffer_add(struct log_buffer *buffer, uint64_t bytes)
 {
     ASSERT(!buffer->closed);
     bytes = wal_align(bytes, WAL_BLOCK);
-    ASSERT(bytes <= UINT32_MAX);
     struct log_chunk *chunk = NULL;
     if (bytes <= buffer->chunk_bytes) {
         bytes = buffer->chunk_bytes;
@@ -170,14 +191,8 @@ struct log_chunk *log_buffer_add(struct log_buffer *buffer, uint64_t bytes)
         chunk->n_runs = 0;
         chunk->fill = 0;
     } else {
-        chunk = mem_zalloc(sizeof *chunk);
-        chunk->size = (uint32_t)bytes;
-        chunk->counts =
-            bytes < buffer->counts_max ? chunk->size : buffer->counts_max;
-        chunk->data = mem_alloc_aligned(WAL_BLOCK, bytes);
-        chunk->buffer = buffer;
+        chunk = chunk_new(buffer, bytes);
     }
-    chunk->refs = 1;
     chunk->id = buffer->next_id++;
     buffer->bytes_added += chunk->counts;
     chunk->added_at = buffer->bytes_added;
@@ -188,9 +203,25 @@ struct log_chunk *log_buffer_add(struct log_buffer *buffer, uint64_t bytes)
         buffer->oldest = chunk;
     }
     buffer->newest = chunk;
-    buffer->bytes_live += chunk->size;
-    buffer->bytes_count += chunk->counts;
-    buffer->n_live++;
+    chunk_count_live(chunk);
+    return chunk;
+}
+
+struct log_chunk *log_buffer_add_tail(struct log_chunk *next, uint64_t bytes)
+{
+    struct log_buffer *buffer = next->buffer;
+    struct log_chunk *chunk = chunk_new(buffer, wal_align(bytes, WAL_BLOCK));
+    struct log_chunk **link = &buffer->oldest;
+    while (*link != next) {
+        link = &(*link)->next;
+    }
+    chunk->is_tail = true;
+    chunk->id = next->id;
+    chunk->added_at = next->added_at;
+    chunk->next = next;
+    *link = chunk;
+    buffer->bytes_tails += chunk->size;
+    chunk_count_live(chunk);
     return chunk;
 }
 

@@ -32,9 +32,10 @@ struct log_chunk {
     uint32_t counts; /* ... of them against the bound */
     uint32_t fill;   /* bytes in use */
     bool huge;       /* it is half of a huge page */
+    bool is_tail;    /* it holds only moved entries (wal_tails.h) */
     uint32_t refs;
     uint32_t lent;        /* of these, lent */
-    uint64_t id;          /* only grows; 0 is never used */
+    uint64_t id;          /* never falls along the list; never 0 */
     uint64_t added_at;    /* the buffer's bytes_added, including this chunk */
     struct wal_pins pins; /* groups whose entries lie here */
     struct log_run *runs;
@@ -49,6 +50,7 @@ struct log_buffer {
     uint64_t bytes_live;  /* of chunks that are referenced */
     uint64_t bytes_count; /* the same as they count */
     uint64_t bytes_lent;  /* of these, lent to somebody */
+    uint64_t bytes_tails; /* of bytes_live, in tail chunks */
     uint64_t bytes_added; /* what all chunks so far counted when added */
     uint64_t next_id;
     struct log_chunk *oldest, *newest;
@@ -69,6 +71,8 @@ void log_buffer_close(struct log_buffer *buffer);
 /* A new youngest chunk with room for at least `bytes`, one reference being
  * the buffer's. */
 struct log_chunk *log_buffer_add(struct log_buffer *buffer, uint64_t bytes);
+/* A new tail chunk in front of `next`, with the same id and age. */
+struct log_chunk *log_buffer_add_tail(struct log_chunk *next, uint64_t bytes);
 /* The bytes of the chunks that were added after this one. */
 static inline uint64_t log_chunk_age_bytes(const struct log_chunk *chunk)
 {

@@ -261,7 +261,7 @@ void wal_stats(const struct wal *wal, struct wal_stats *out)
         .files_begun = wal_files_begun(&wal->files),
         .bytes_erased = wal_erase_bytes(&wal->erase),
         .bytes_relogged = wal_relog_bytes(&wal->relog),
-        .entries_moved = wal_relog_entries_moved(&wal->relog)};
+        .entries_moved = wal_tails_entries_moved(&wal->tails)};
     wal_writer_stats(wal, out);
 }
 

@@ -74,6 +74,7 @@ static bool evict_one(struct wal *wal)
     struct log_chunk *chunk = wal->buffer.chunks->oldest;
     for (; chunk != wal->buffer.chunks->newest; chunk = chunk->next) {
         if (chunk_is_flushed(chunk) && chunk_release_entries(wal, chunk)) {
+            wal_tails_evicted(&wal->tails, chunk);
             log_buffer_drop(wal->buffer.chunks, before);
             return true;
         }
@@ -212,10 +213,12 @@ void wal_buffer_turn(struct wal *wal)
         wal->buffer.full = false;
         wal->buffer.moved_ms = env_now_ms(wal->env);
         env_timer_start(&wal->buffer.retry_timer, EVICT_AGAIN_MS);
-        wal_move(wal);
+        wal_tails_move_sparse(wal);
         wal_excuse(wal);
     }
-    while (wal->buffer.chunks->bytes_live > wal->buffer.bytes_low &&
+    wal_tails_move_old(wal);
+    while (wal->buffer.chunks->bytes_live >
+               wal->buffer.bytes_low + wal->buffer.chunks->bytes_tails &&
            evict_one(wal)) {
     }
     prefault_maybe(wal);
@@ -236,7 +239,9 @@ void wal_buffer_check(const struct wal *wal)
         bytes += c->size;
         ASSERT(c->refs > 0 && c->lent < c->refs && c->fill <= c->size);
         ASSERT(c->pins.done <= c->pins.n);
-        ASSERT(c->next == NULL ? c == buffer->newest : c->id < c->next->id);
+        ASSERT(c->next == NULL ? c == buffer->newest : c->id <= c->next->id);
+        ASSERT(c->is_tail ? c != buffer->newest
+                          : c->next == NULL || c->id < c->next->id);
     }
     for (const struct log_chunk *c = buffer->free; c != NULL; c = c->next) {
         n_free++;

@@ -14,7 +14,7 @@ struct wal;
 struct wal_buffer {
     struct log_buffer *chunks;
     uint64_t bytes_low; /* flushed chunks beyond this are evicted */
-    uint64_t moved_ms;  /* when wal_move last ran */
+    uint64_t moved_ms;  /* when a sparse chunk was last looked for */
     bool evict_due;     /* a chunk may have become evictable */
     bool declined; /* the owner kept flushed entries at the last eviction */
     bool full;     /* a reservation failed for lack of memory */
@@ -32,6 +32,11 @@ static inline bool wal_buffer_is_growing(const struct wal_buffer *b)
 static inline struct log_buffer *wal_buffer_chunks(const struct wal_buffer *b)
 {
     return b->chunks;
+}
+
+static inline uint64_t wal_buffer_cache_bytes(const struct wal_buffer *b)
+{
+    return b->bytes_low;
 }
 
 /* Notes that some entries no longer pin their chunk, so that eviction is tried

@@ -217,8 +217,10 @@ void wal_files_request_flush(struct wal *wal)
 {
     uint32_t most = wal_fill_possible(wal) ? wal->files_max : wal->files.count;
     uint32_t half = most / 2 > 2 ? most / 2 : 2;
+    bool scarce = wal->files.n_used >= half;
     if (wal->files.n_used < 2 ||
-        (wal->files.n_used < half && !wal->files.urgent)) {
+        (!wal->files.urgent &&
+         (wal_relog_quiet_groups(wal, scarce) || !scarce))) {
         return;
     }
     struct wal_file *oldest = wal->files.used[0];

@@ -16,6 +16,7 @@
 #include "raft/log/wal_relog.h"
 #include "raft/log/wal_reserve.h"
 #include "raft/log/watch/wal_watch.h"
+#include "raft/log/wal_tails.h"
 #include "raft/log/wal_writer.h"
 #include "raft/log/wal_zero_fill.h"
 
@@ -44,6 +45,7 @@ struct wal {
     struct wal_buffer buffer;
     struct wal_reservations reserved;
     struct wal_relog relog;
+    struct wal_tails tails;
     struct wal_writer writer;
     struct wal_bypass bypass;
     struct wal_receipts receipts;

@@ -89,6 +89,7 @@ void wal_group_truncate(struct wal *wal, struct wal_group *group,
                         log_index first)
 {
     wal_buffer_unpinned(&wal->buffer);
+    wal_tails_truncated(&wal->tails, group);
     for (uint32_t k = 0; k < wal_files_used_count(&wal->files); k++) {
         wal_pins_truncate(&wal_files_used_at(&wal->files, k)->pins, group,
                           first);

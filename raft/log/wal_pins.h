@@ -21,6 +21,10 @@ struct wal_group {
     /* Where its pin is in the newest chunk and file it wrote to. */
     uint64_t chunk_id, file_generation;
     uint32_t chunk_slot, file_slot;
+    /* The same for the last tail chunk, and the highest index moved to one. */
+    uint64_t tail_number;
+    uint32_t tail_slot;
+    log_index moved;
     /* While a chunk is looked through: its pin there and in the file. */
     uint64_t marked, marked_first, marked_upto;
     uint64_t file_marked, file_first, file_upto;

@@ -1,10 +1,4 @@
-/* What a group that does not settle (its entries do not commit, or settling is
- * stuck) holds: the oldest file, and chunks of the log buffer in which little
- * else is alive. Its entries are logged again in the newest file, and moved to
- * the newest chunk. A group that nobody serves (its disk failed, its topic is
- * unknown) holds chunks for as long as that lasts: they are excused.
- *
- * Which frames of a chunk are alive follows from its pins: of a group, those
+/* Which frames of a chunk are alive follows from its pins: of a group, those
  * within [first, upto] that are not settled; where an index was written twice
  * (truncated in between), the later one. */
 #include "raft/log/wal_relog.h"
@@ -16,23 +10,13 @@
 #include "base/log/log.h"
 #include "raft/log/wal_internal.h"
 
-/* A chunk is given up when at most this part of it is alive. */
-#define MOVE_PART 4
+/* Relogging for quiet Raft groups adds at most this part to the WAL's writes,
+ * unless files are scarce. */
+#define QUIET_PART 32
 /* Entries that still hold the oldest file when they were asked for so often
  * will not settle before there is room: they do not commit, since no other
  * broker has room for them, for the same reason. */
 #define ASKED_IN_VAIN 5
-
-struct relog_entry {
-    struct wal_group *group;
-    uint64_t index;
-    uint32_t at; /* frame in the chunk */
-    uint64_t generation;
-};
-struct relog_list {
-    struct relog_entry *v;
-    size_t n, capacity;
-};
 
 /* What the chunk's pins say, where a frame can find it. */
 static void chunk_mark(struct wal *wal, const struct log_chunk *chunk)
@@ -72,7 +56,7 @@ static bool is_alive(const struct wal *wal, const struct wal_group *group,
              index >= group->file_first && index <= group->file_upto));
 }
 
-static void list_add(struct relog_list *list, struct relog_entry entry)
+static void list_add(struct live_entries *list, struct live_entry entry)
 {
     if (list->n == list->capacity) {
         list->capacity = list->capacity * 2 + 64;
@@ -83,7 +67,7 @@ static void list_add(struct relog_list *list, struct relog_entry entry)
 
 static int by_entry(const void *a, const void *b)
 {
-    const struct relog_entry *x = a, *y = b;
+    const struct live_entry *x = a, *y = b;
     int c = memcmp(&x->group->id, &y->group->id, sizeof x->group->id);
     if (c != 0) {
         return c;
@@ -94,15 +78,15 @@ static int by_entry(const void *a, const void *b)
     return x->at < y->at ? -1 : x->at > y->at;
 }
 
-/* Entries of the chunk that are not settled and hold the file (NULL: any), by
- * group and index. */
-static void chunk_alive(struct wal *wal, struct log_chunk *chunk,
-                        const struct wal_file *file, struct relog_list *list)
+void wal_chunk_live_entries(struct wal *wal, const struct log_chunk *chunk,
+                            const struct wal_file *file,
+                            struct live_entries *list)
 {
     struct wal_frame frame;
     uint64_t newest = file != NULL ? file->generation : LOG_RUN_COPIES - 1;
     size_t n = 0;
     list->n = 0;
+    list->bytes = 0;
     chunk_mark(wal, chunk);
     for (uint32_t k = 0; k < chunk->n_runs; k++) {
         const struct log_run *run = &chunk->runs[k];
@@ -114,8 +98,9 @@ static void chunk_alive(struct wal *wal, struct log_chunk *chunk,
                                           ? wal_group_find(wal, &frame.group)
                                           : NULL;
             if (is_alive(wal, group, file, frame.index)) {
-                list_add(list, (struct relog_entry){group, frame.index,
-                                                    frame_at, run->generation});
+                list_add(list,
+                         (struct live_entry){group, frame.index, frame_at,
+                                             at - frame_at, run->generation});
             }
         }
     }
@@ -128,6 +113,7 @@ static void chunk_alive(struct wal *wal, struct log_chunk *chunk,
                      list->v[k].group == list->v[k + 1].group &&
                      list->v[k].index == list->v[k + 1].index;
         if (!again) {
+            list->bytes += list->v[k].bytes;
             list->v[n++] = list->v[k];
         }
     }
@@ -149,7 +135,7 @@ void wal_relog_frame(struct wal *wal, struct wal_group *group,
 }
 
 static void relog_one(struct wal *wal, const struct log_chunk *chunk,
-                      const struct relog_entry *entry)
+                      const struct live_entry *entry)
 {
     struct wal_frame frame;
     wal_frame_peek(chunk->data + entry->at, &frame);
@@ -157,28 +143,17 @@ static void relog_one(struct wal *wal, const struct log_chunk *chunk,
     wal_relog_frame(wal, entry->group, &frame);
 }
 
-static uint64_t list_bytes(const struct log_chunk *chunk,
-                           const struct relog_list *list)
-{
-    uint64_t bytes = 0;
-    for (size_t k = 0; k < list->n; k++) {
-        bytes += wal_frame_bytes(
-            le_get32(chunk->data + list->v[k].at + WAL_FRAME_AT_SIZE));
-    }
-    return bytes;
-}
-
 /* Bytes of all that holds the file; logs it again if asked. */
 static uint64_t relog_all(struct wal *wal, const struct wal_file *file,
                           bool append)
 {
-    struct relog_list list = {NULL, 0, 0};
+    struct live_entries list = {0};
     uint64_t bytes = 0, last = wal_buffer_chunks(&wal->buffer)->newest->id;
     struct log_chunk *chunk = wal_buffer_chunks(&wal->buffer)->oldest;
     file_mark(wal, file);
     for (; chunk != NULL && chunk->id <= last; chunk = chunk->next) {
-        chunk_alive(wal, chunk, file, &list);
-        bytes += list_bytes(chunk, &list);
+        wal_chunk_live_entries(wal, chunk, file, &list);
+        bytes += list.bytes;
         for (size_t k = 0; k < list.n && append; k++) {
             relog_one(wal, chunk, &list.v[k]);
         }
@@ -218,6 +193,24 @@ static void relog_oldest(struct wal *wal)
     wal_pins_clear(&oldest->pins);
 }
 
+bool wal_relog_quiet_groups(struct wal *wal, bool scarce)
+{
+    uint64_t bytes = wal_buffer_chunks(&wal->buffer)->bytes_tails, used = 0;
+    for (uint32_t k = 0; k + 1 < wal_files_used_count(&wal->files); k++) {
+        used += wal_files_used_at(&wal->files, k)->bytes;
+    }
+    bool is_cheap = (scarce || bytes <= used / QUIET_PART) &&
+                    bytes <= wal_file_current(wal)->bytes / 2 &&
+                    wal_file_end(wal) + wal_record_bytes(wal, bytes, 0) <=
+                        wal_file_limit(wal_file_current(wal));
+    if (bytes == 0 || !is_cheap || wal_waits_for_space(wal) ||
+        !wal_tails_hold_alone(wal_files_used_at(&wal->files, 0))) {
+        return false;
+    }
+    wal->relog.wanted = true;
+    return true;
+}
+
 void wal_relog_turn(struct wal *wal)
 {
     if (wal->relog.wanted && wal->life == WAL_OPEN) {
@@ -229,85 +222,6 @@ void wal_relog_turn(struct wal *wal)
 }
 
 /* ---- within the log buffer ----------------------------------------------- */
-/* Copies a frame behind what the newest chunk holds; no flush is open. */
-static void move_one(struct wal *wal, const struct log_chunk *from,
-                     const struct relog_entry *entry)
-{
-    struct wal_frame frame;
-    uint64_t length = wal_frame_peek(from->data + entry->at, &frame);
-    ASSERT(frame.type == WAL_FRAME_ENTRY && frame.index == entry->index);
-    ASSERT(wal_writer_open_flush(&wal->writer) == NULL);
-    struct log_chunk *to = wal_buffer_chunks(&wal->buffer)->newest;
-    if (to->size - to->fill < length) {
-        to = log_buffer_add(wal_buffer_chunks(&wal->buffer), length);
-    }
-    uint32_t at = to->fill;
-    memcpy(to->data + at, from->data + entry->at, length);
-    to->fill += (uint32_t)length;
-    log_chunk_run(to, at, entry->generation)->to = to->fill;
-    wal_pin(entry->group, to, NULL, (log_index){entry->index});
-    log_chunk_ref(to);
-    struct wal_place place = {.payload = to->data + at + WAL_FRAME_HEADER,
-                              .size = frame.size,
-                              .crc = frame.payload_crc,
-                              .chunk = to};
-    struct partition_id id = entry->group->id;
-    wal->relog.entries_moved++;
-    wal->ops.moved(wal->arg, &id, (log_index){entry->index}, &place);
-}
-
-/* The next chunk worth looking at: something in it is settled. */
-static struct log_chunk *move_candidate(struct wal *wal)
-{
-    struct log_chunk *chunk = wal_buffer_chunks(&wal->buffer)->oldest;
-    for (; chunk != wal_buffer_chunks(&wal->buffer)->newest;
-         chunk = chunk->next) {
-        uint32_t held = 0;
-        for (uint32_t k = 0; k < chunk->pins.n; k++) {
-            const struct wal_pin *pin = &chunk->pins.v[k];
-            held += pin->group != NULL && pin->group->settled.v < pin->upto.v;
-        }
-        if (chunk->id > wal->relog.moved_from && held > 0 &&
-            held < chunk->pins.n) {
-            return chunk;
-        }
-    }
-    return NULL;
-}
-
-void wal_move(struct wal *wal)
-{
-    struct relog_list list = {NULL, 0, 0};
-    if (wal->ops.moved == NULL ||
-        wal_buffer_chunks(&wal->buffer)->newest == NULL) {
-        return;
-    }
-    struct log_chunk *chunk = move_candidate(wal);
-    if (chunk == NULL) {
-        wal->relog.moved_from = 0;
-        return;
-    }
-    wal->relog.moved_from = chunk->id;
-    chunk_alive(wal, chunk, NULL, &list);
-    if (list_bytes(chunk, &list) <= chunk->size / MOVE_PART) {
-        wal_open_end(wal);
-        log_chunk_ref(chunk); /* while its entries let go of it */
-        for (size_t k = 0; k < list.n; k++) {
-            move_one(wal, chunk, &list.v[k]);
-        }
-        for (uint32_t k = 0; k < chunk->pins.n; k++) {
-            struct wal_pin *pin = &chunk->pins.v[k];
-            if (pin->group != NULL && pin->group->settled.v < pin->upto.v) {
-                pin->group = NULL;
-            }
-        }
-        log_chunk_unref(chunk);
-        wal_buffer_unpinned(&wal->buffer);
-        wal_room_changed(wal);
-    }
-    mem_free(list.v);
-}
-
 static bool is_held_by_unserved(const struct wal *wal,
                                 const struct log_chunk *chunk)
 {

@@ -1,6 +1,7 @@
 /* Small files and blobs of state. Input: u8 flags (1: checksum made right),
  * u8 what the bytes are: 0 checkpoint, 1 metadata entry, 2 metadata snapshot,
- * 3 producers, 4 meta.properties, 5 wal.meta; then the bytes. */
+ * 3 producers, 4 meta.properties, 5 wal.meta, 6 checkpoint delta; then the
+ * bytes. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,7 +13,7 @@
 #include "metadata/tier/tier_state.h"
 #include "metadata/image/snapshot.h"
 #include "partition/txn/producer_state.h"
-#include "raft/log/checkpoint.h"
+#include "raft/log/checkpoint/delta.h"
 #include "raft/log/wal_format.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -36,6 +37,48 @@ static void read_checkpoint(const uint8_t *data, size_t size)
     }
     mem_free(again);
     checkpoint_free(&c);
+}
+
+#define BASE_SEQ 3
+
+static void *sample_checkpoint(uint64_t seq, size_t *size)
+{
+    struct checkpoint_group groups[2] = {
+        {.creation = {.id = {{{7}}, 0},
+                      .self = 4,
+                      .n_replicas = 1,
+                      .replicas = {{4, 1}}},
+         .settled = {3 * seq},
+         .settled_term = {2},
+         .term = {3},
+         .vote = 4,
+         .blob = (const uint8_t *)"blob",
+         .blob_size = 4},
+        {.creation = {.id = {{{7}}, 1}, .self = 5},
+         .settled = {1},
+         .config_index = {1},
+         .config = (const uint8_t *)"conf",
+         .config_size = 4}};
+    struct checkpoint c = {.seq = seq,
+                           .log_id = 77,
+                           .position = 100,
+                           .n_groups = 2,
+                           .groups = groups};
+    return checkpoint_encode(&c, size);
+}
+
+static void read_delta(const uint8_t *data, size_t size)
+{
+    struct checkpoint c;
+    size_t base_size;
+    void *base = sample_checkpoint(BASE_SEQ, &base_size);
+    if (checkpoint_delta_apply((struct checkpoint_bytes){base, base_size},
+                               (struct checkpoint_bytes){data, size},
+                               &c) == ERR_OK) {
+        FUZZ_CHECK(c.base_seq == BASE_SEQ);
+        checkpoint_free(&c);
+    }
+    mem_free(base);
 }
 
 /* ---- the metadata -------------------------------------------------------- */
@@ -168,12 +211,13 @@ static void read_wal_meta(const uint8_t *data, size_t size)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct fuzz_in in = {data, size};
-    uint64_t flags = fuzz_uint(&in, 1), what = fuzz_uint(&in, 1) % 6;
+    uint64_t flags = fuzz_uint(&in, 1), what = fuzz_uint(&in, 1) % 7;
     uint8_t *bytes = fuzz_copy(in.p, in.left);
     if (flags & 1) {
         switch (what) {
             case 0:
             case 5:
+            case 6:
                 fuzz_repair_end_le(bytes, in.left);
                 break;
             case 2:
@@ -187,8 +231,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         }
     }
     static void (*const read[])(const uint8_t *, size_t) = {
-        read_checkpoint, read_entry,    read_snapshot,
-        read_producers,  read_identity, read_wal_meta};
+        read_checkpoint, read_entry,    read_snapshot, read_producers,
+        read_identity,   read_wal_meta, read_delta};
     read[what](bytes, in.left);
     free(bytes);
     return 0;
@@ -207,31 +251,17 @@ static void seed(const char *name, uint8_t what, const void *bytes, size_t n)
 
 static void seed_checkpoint(void)
 {
-    struct checkpoint_group groups[2] = {
-        {.creation = {.id = {{{7}}, 0},
-                      .self = 4,
-                      .n_replicas = 1,
-                      .replicas = {{4, 1}}},
-         .settled = {9},
-         .settled_term = {2},
-         .term = {3},
-         .vote = 4,
-         .blob = (const uint8_t *)"blob",
-         .blob_size = 4},
-        {.creation = {.id = {{{7}}, 1}, .self = 5},
-         .settled = {1},
-         .config_index = {1},
-         .config = (const uint8_t *)"conf",
-         .config_size = 4}};
-    struct checkpoint c = {.seq = 3,
-                           .log_id = 77,
-                           .position = 100,
-                           .n_groups = 2,
-                           .groups = groups};
-    size_t size;
-    void *bytes = checkpoint_encode(&c, &size);
-    seed("checkpoint", 0, bytes, size);
-    mem_free(bytes);
+    size_t base_size, size;
+    void *base = sample_checkpoint(BASE_SEQ, &base_size);
+    void *next = sample_checkpoint(BASE_SEQ + 1, &size);
+    struct buffer delta =
+        checkpoint_delta_make((struct checkpoint_bytes){base, base_size},
+                              (struct checkpoint_bytes){next, size});
+    seed("checkpoint", 0, base, base_size);
+    seed("checkpoint-delta", 6, delta.data, delta.size);
+    buffer_free(&delta);
+    mem_free(next);
+    mem_free(base);
 }
 
 static void put_entry(struct buffer *all, struct buffer *b)

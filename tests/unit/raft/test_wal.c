@@ -269,6 +269,64 @@ START_TEST(test_wal__refuses_until_settled_but_terms_always_go)
 }
 END_TEST
 
+static void quiet_entry(struct env *env, void *size)
+{
+    (void)env;
+    model_entry(&m, 0, *(uint32_t *)size);
+}
+
+static void replace_last_quiet_entry(struct env *env, void *size)
+{
+    model_term(&m, 0, m.now.groups[0].term + 1, 0);
+    model_truncate(&m, 0, m.now.groups[0].last);
+    quiet_entry(env, size);
+}
+
+static void busy_entry(struct env *env, void *arg)
+{
+    (void)env, (void)arg;
+    model_settle(&m, 1);
+    model_entry(&m, 1, 2000);
+}
+
+static void keep_busy(int entries)
+{
+    for (int k = 0; k < entries; k++) {
+        in_node(busy_entry, NULL);
+        model_run_us(&m, 5000);
+    }
+}
+
+static void two_groups(struct env *env, void *arg)
+{
+    (void)env, (void)arg;
+    model_create(&m, 0);
+    model_create(&m, 1);
+}
+
+/* The replacement is too large to move, but the entry after it does. */
+START_TEST(test_wal__a_truncated_entry_in_a_tail_chunk_is_not_logged_again)
+{
+    struct wal_stats stats;
+    uint32_t small = 50, large = 1500;
+    in_node(two_groups, NULL);
+    m.stuck[0] = true;
+    in_node(quiet_entry, &small);
+    in_node(quiet_entry, &small);
+    keep_busy(10);
+    ck_assert_uint_eq(m.moved, 2);
+    in_node(replace_last_quiet_entry, &large);
+    keep_busy(10);
+    in_node(quiet_entry, &small);
+    keep_busy(10);
+    ck_assert_uint_eq(m.moved, 3);
+    keep_busy(400);
+    wal_stats(m.wal, &stats);
+    ck_assert_uint_gt(stats.bytes_relogged, 0);
+    ck_assert_int_eq(reopen(), ERR_OK);
+}
+END_TEST
+
 static void large_ones(struct env *env, void *arg)
 {
     (void)env, (void)arg;
@@ -1375,6 +1433,8 @@ int main(void)
     tcase_add_test(tcase, test_wal__is_attested_once_when_idle);
     tcase_add_test(tcase, test_wal__largest_entries);
     tcase_add_test(tcase, test_wal__refuses_until_settled_but_terms_always_go);
+    tcase_add_test(
+        tcase, test_wal__a_truncated_entry_in_a_tail_chunk_is_not_logged_again);
     tcase_add_test(tcase, test_wal__goes_on_past_what_does_not_settle);
     tcase_add_test(tcase,
                    test_wal__zero_filling_leaves_the_last_space_to_segments);

@@ -671,6 +671,11 @@ enum err group_force_recover(struct group *g, raft_term_t term)
     return ERR_UNSUPPORTED;
 }
 
+void group_flush_within(struct group *g, uint64_t ms)
+{
+    (void)g, (void)ms;
+}
+
 void group_flush_resume(struct group *g)
 {
     (void)g;

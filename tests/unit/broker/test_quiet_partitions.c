@@ -1,0 +1,190 @@
+/* What partitions with few records cost a simulated broker. */
+#include "tests/unit/support/produced_topic.h"
+
+#define PARTITIONS_MAX 1000
+
+static struct {
+    uint64_t settled[PARTITIONS_MAX];
+    uint64_t count, most_in_a_second, oldest_ms;
+} flushes;
+
+static const struct group *group_of(int partition)
+{
+    return partition_group(replica(partition));
+}
+
+static void run_and_count_flushes(int partitions, int seconds)
+{
+    for (; seconds > 0; seconds--) {
+        uint64_t n = 0;
+        for (int i = 0; i < partitions; i++) {
+            flushes.settled[i] = group_of(i)->settled;
+        }
+        sim_run_for(sim, SIM_S);
+        for (int i = 0; i < partitions; i++) {
+            const struct group *g = group_of(i);
+            uint64_t age_ms = group_now(g) - g->flush.dirty_ms;
+            n += g->settled != flushes.settled[i];
+            if (g->flush.dirty_ms != 0 && age_ms > flushes.oldest_ms) {
+                flushes.oldest_ms = age_ms;
+            }
+        }
+        flushes.count += n;
+        if (n > flushes.most_in_a_second) {
+            flushes.most_in_a_second = n;
+        }
+    }
+}
+
+/* Each partition gets a record every five seconds. */
+static void trickle(int partitions, int seconds)
+{
+    for (int i = 0; i < seconds / 5; i++) {
+        produce(partitions, 200);
+        run_and_count_flushes(partitions, 5);
+    }
+}
+
+START_TEST(test_quiet__flushes_do_not_grow_with_the_partitions)
+{
+    const int partitions = _i == 0 ? 100 : 1000, seconds = 180;
+    begin(partitions, "");
+    trickle(partitions, seconds);
+    ck_assert_uint_ge(flushes.count, (uint64_t)partitions);
+    ck_assert_uint_le(flushes.count, 17 * (uint64_t)seconds);
+    ck_assert_uint_le(flushes.most_in_a_second, 64);
+    ck_assert_uint_le(flushes.oldest_ms, _i == 0 ? 10000 : 85000);
+}
+END_TEST
+
+START_TEST(test_quiet__few_partitions_keep_the_flush_interval)
+{
+    begin(32, "");
+    produce(32, 200);
+    run_and_count_flushes(32, 1);
+    ck_assert_uint_eq(flushes.count, 0);
+    run_and_count_flushes(32, 2);
+    ck_assert_uint_eq(flushes.count, 32);
+}
+END_TEST
+
+/* The budget alone would take 20 s for these partitions. */
+START_TEST(test_quiet__erasure_overrides_the_budget)
+{
+    begin(1000, "log.erase.interval.ms=20000\n");
+    trickle(1000, 30);
+    ck_assert_uint_le(flushes.oldest_ms, 12000);
+}
+END_TEST
+
+static void on_trimmed(struct partition_delete_records *request)
+{
+    ck_assert_int_eq(request->error, KAFKA_NONE);
+}
+
+static void trim(struct env *env, void *request)
+{
+    (void)env;
+    partition_delete_records(replica(0), request);
+}
+
+START_TEST(test_quiet__a_trimmed_partition_does_not_wait_its_turn)
+{
+    struct partition_delete_records request = {.before = {2}, .cb = on_trimmed};
+    begin(500, "");
+    produce(500, 200);
+    sim_node_call(broker.node, 0, trim, &request);
+    run_and_count_flushes(500, 8);
+    ck_assert_uint_eq(flushes.count, 1);
+    ck_assert_uint_eq(group_of(0)->settled, group_of(0)->applied);
+}
+END_TEST
+
+static bool all_have_offset(void *offset)
+{
+    for (int i = 0; i < first_partition; i++) {
+        if (replica(i) == NULL ||
+            partition_high_watermark(replica(i)).v != *(int64_t *)offset) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* The busy partition fills the log buffer and the WAL several times over. */
+START_TEST(test_quiet__a_busy_neighbour_causes_no_flushes)
+{
+    const int quiet = _i == 0 ? 20 : 200;
+    int64_t end_offset = 1;
+    struct wal_stats stats;
+    begin(quiet + 1,
+          "log.buffer.bytes=8388608\nwal.file.bytes=4194304\nwal.bytes.max="
+          "33554432\nwal.apart.bytes=1000000\nsettle.interval.ms=60000\n"
+          "settle.bytes=262144\nmessage.max.bytes=200000\n");
+    uint64_t settled = group_of(0)->settled;
+    for (; end_offset <= 10; end_offset++) {
+        first_partition = 0;
+        produce(quiet, 200);
+        first_partition = quiet;
+        for (int i = 0; i < 60; i++) {
+            produce(1, 100000);
+            sim_run_for(sim, 20 * SIM_MS);
+        }
+    }
+    for (int i = 0; i < quiet; i++) {
+        ck_assert_uint_eq(group_of(i)->settled, settled);
+    }
+    wal_stats(host()->wal, &stats);
+    ck_assert_uint_ge(stats.entries_moved, 9U * (unsigned)quiet);
+    ck_assert_uint_le(stats.entries_moved, 11U * (unsigned)quiet + 100);
+    ck_assert_uint_gt(stats.bytes_relogged, 0);
+    ck_assert_uint_le(stats.bytes_relogged, stats.bytes_written / 16);
+
+    sim_node_crash(broker.node, SIM_DROP_ALL);
+    broker.ready = false;
+    sim_node_restart(broker.node);
+    ck_assert(sim_run_while_not(sim, unit_broker_is_ready, &broker, 9 * SIM_S));
+    ck_assert(sim_run_while_not(sim, all_have_offset, &end_offset, 9 * SIM_S));
+}
+END_TEST
+
+static uint64_t bytes_for_a_load(int empty_partitions)
+{
+    begin(1 + empty_partitions, "");
+    uint64_t before = sim_disk_bytes_written(broker.node);
+    for (int i = 0; i < 100; i++) {
+        produce(1, 400000);
+        sim_run_for(sim, 100 * SIM_MS);
+    }
+    return sim_disk_bytes_written(broker.node) - before;
+}
+
+START_TEST(test_quiet__idle_partitions_add_little_to_a_load)
+{
+    uint64_t alone = bytes_for_a_load(0);
+    end();
+    ck_assert_uint_le(bytes_for_a_load(1000), alone + alone / 50);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("quiet_partitions");
+    TCase *c = tcase_create("quiet_partitions");
+    tcase_set_timeout(c, 300);
+    tcase_add_checked_fixture(c, NULL, end);
+    tcase_add_loop_test(c, test_quiet__flushes_do_not_grow_with_the_partitions,
+                        0, 2);
+    tcase_add_test(c, test_quiet__few_partitions_keep_the_flush_interval);
+    tcase_add_test(c, test_quiet__erasure_overrides_the_budget);
+    tcase_add_test(c, test_quiet__a_trimmed_partition_does_not_wait_its_turn);
+    tcase_add_loop_test(c, test_quiet__a_busy_neighbour_causes_no_flushes, 0,
+                        2);
+    tcase_add_test(c, test_quiet__idle_partitions_add_little_to_a_load);
+    suite_add_tcase(suite, c);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_NORMAL);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? 0 : 1;
+}
