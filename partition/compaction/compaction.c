@@ -433,6 +433,7 @@ static void leaving_done(struct env_work *work)
     if (l->has_leftovers) {
         leftovers_retry(l->partition);
     }
+    compaction_consider(l->partition->shard);
     partition_unref(l->partition);
     mem_free(l);
 }
@@ -476,7 +477,12 @@ static void compaction_end(struct compaction *k)
     files_cancel(p, JOB_COMPACTION_OUTPUT);
     files_release(p, JOB_COMPACTION);
     p->shard->compaction.current = NULL;
-    retention_soon(p->shard); /* which finds the next one */
+    if (k->lacks_space) { /* that changes the priorities */
+        p->shard->compaction.n_candidates = 0;
+    }
+    if (p->shard->compaction.n_candidates == 0) {
+        retention_soon(p->shard); /* which finds the next ones */
+    }
     mem_free(k->inputs);
     mem_free(k->changes);
     mem_free(k->list);
@@ -1247,46 +1253,75 @@ static void end_needless_waits(struct partition *p)
     }
 }
 
-void compaction_look(struct partition *p)
+static void candidate_add(struct shard_compaction *c,
+                          struct compaction_candidate candidate)
 {
-    struct partition_shard *shard = p->shard;
-    enum space_job job;
-    end_needless_waits(p);
-    if (shard->compaction.current != NULL || !may_begin(p)) {
+    size_t at = c->n_candidates;
+    if (at < COMPACTION_CANDIDATES) {
+        c->n_candidates++;
+    } else if (c->candidates[--at].need >= candidate.need) {
         return;
     }
-    double n = choose(p, &job);
-    if (n > shard->compaction.dirtiest_need) {
-        shard->compaction.dirtiest = p;
-        shard->compaction.dirtiest_need = n;
+    for (; at > 0 && c->candidates[at - 1].need < candidate.need; at--) {
+        c->candidates[at] = c->candidates[at - 1];
+    }
+    c->candidates[at] = candidate;
+}
+
+static void candidate_remove(struct shard_compaction *c, size_t at)
+{
+    ASSERT(at < c->n_candidates);
+    c->n_candidates--;
+    memmove(&c->candidates[at], &c->candidates[at + 1],
+            (c->n_candidates - at) * sizeof c->candidates[0]);
+}
+
+void compaction_look(struct partition *p)
+{
+    enum space_job job;
+    end_needless_waits(p);
+    double n = may_begin(p) ? choose(p, &job) : 0;
+    if (n > 0) {
+        candidate_add(&p->shard->compaction,
+                      (struct compaction_candidate){p, n});
+    }
+}
+
+static void begin_if_needed(struct partition *p)
+{
+    enum space_job job = SPACE_JOB_COMPACTION;
+    if (!may_begin(p) || choose(p, &job) == 0) {
+        return;
+    }
+    struct expiry_time now = env_expiry_time(p->env);
+    if (job == SPACE_JOB_FRAMES) {
+        frames_begin(p);
+    } else if (job == SPACE_JOB_ERASURE) {
+        erasure_begin(p);
+    } else if (need(p, now) > 0) {
+        compaction_begin(p, now);
     }
 }
 
 void compaction_consider(struct partition_shard *shard)
 {
-    struct partition *most = shard->compaction.dirtiest;
-    enum space_job job = SPACE_JOB_COMPACTION;
-    shard->compaction.dirtiest = NULL;
-    shard->compaction.dirtiest_need = 0;
-    if (shard->compaction.current != NULL || most == NULL || !may_begin(most) ||
-        choose(most, &job) == 0) {
-        return;
-    }
-    struct expiry_time now = env_expiry_time(most->env);
-    if (job == SPACE_JOB_FRAMES) {
-        frames_begin(most);
-    } else if (job == SPACE_JOB_ERASURE) {
-        erasure_begin(most);
-    } else if (need(most, now) > 0) {
-        compaction_begin(most, now);
+    struct shard_compaction *c = &shard->compaction;
+    while (c->current == NULL && c->n_candidates > 0) {
+        struct partition *p = c->candidates[0].partition;
+        candidate_remove(c, 0);
+        begin_if_needed(p);
     }
 }
 
 void compaction_forget(struct partition *p)
 {
+    struct shard_compaction *c = &p->shard->compaction;
     ASSERT(p->compaction.run == NULL);
-    if (p->shard->compaction.dirtiest == p) {
-        p->shard->compaction.dirtiest = NULL;
+    for (size_t i = 0; i < c->n_candidates; i++) {
+        if (c->candidates[i].partition == p) {
+            candidate_remove(c, i);
+            return;
+        }
     }
 }
 

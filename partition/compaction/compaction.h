@@ -29,10 +29,18 @@ struct partition_compaction {
     } retries[COMPACTION_KINDS];
 };
 
+/* Runs that one pass over the partitions can find. They follow each other
+ * without a pause, so that thousands of small ones finish in time. */
+#define COMPACTION_CANDIDATES 64
+
 struct shard_compaction {
-    struct partition *current;  /* being compacted, or NULL */
-    struct partition *dirtiest; /* the best candidate so far, or NULL */
-    double dirtiest_need;
+    struct partition *current; /* being compacted, or NULL */
+    /* The most urgent partitions of the last pass, by falling need. */
+    struct compaction_candidate {
+        struct partition *partition;
+        double need;
+    } candidates[COMPACTION_CANDIDATES];
+    size_t n_candidates;
     bool lacked_space; /* the last run ended for that reason */
 };
 
@@ -42,10 +50,16 @@ static inline struct partition *compaction_current(
     return c->current;
 }
 
+static inline void compaction_pass_begins(struct shard_compaction *c)
+{
+    c->n_candidates = 0;
+}
+
 /* Considers the partition for compaction, during the shard's periodic pass over
  * its partitions. */
 void compaction_look(struct partition *p);
-/* Starts to compact the best candidate that compaction_look has found. */
+/* Starts to compact the best candidate that compaction_look has found, unless
+ * a run is in progress. */
 void compaction_consider(struct partition_shard *shard);
 /* Whether the partition's erasure or compaction waits for disk space. */
 bool compaction_waits_for_space(const struct partition *p);

@@ -620,6 +620,7 @@ static void retention_run(struct env_timer *timer)
     struct partition_shard *shard = timer->arg;
     if (shard->retention.next == NULL) {
         shard->retention.next = behind(shard, &shard->partitions);
+        compaction_pass_begins(&shard->compaction);
     }
     for (int i = 0; i < LIMIT_TURN_STEPS && shard->retention.next != NULL;
          i++) {

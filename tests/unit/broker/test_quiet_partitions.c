@@ -1,4 +1,5 @@
 /* What partitions with few records cost a simulated broker. */
+#include "partition/partition_impl.h"
 #include "tests/unit/support/produced_topic.h"
 
 #define PARTITIONS_MAX 1000
@@ -100,6 +101,39 @@ START_TEST(test_quiet__a_trimmed_partition_does_not_wait_its_turn)
 }
 END_TEST
 
+static void trim_all(struct env *env, void *partitions)
+{
+    (void)env;
+    for (int i = 0; i < *(int *)partitions; i++) {
+        struct partition_delete_records *request = mem_alloc(sizeof *request);
+        *request =
+            (struct partition_delete_records){.before = {1}, .cb = on_trimmed};
+        partition_delete_records(replica(i), request);
+    }
+}
+
+/* Each partition needs a roll and a rewrite, on a volume with 1 ms latency.
+ * The deadline leaves each as long as 9,000 partitions have by default. */
+START_TEST(test_quiet__erasure_of_many_partitions_is_on_time)
+{
+    int partitions = 300, erased = 0, seconds = 0;
+    begin(partitions, "log.erase.interval.ms=10000\n");
+    sim_disk_latency(broker.node, SIM_MS, SIM_MS, SIM_MS);
+    produce(partitions, 200);
+    sim_node_call(broker.node, 0, flush_all, NULL);
+    sim_run_for(sim, 20 * SIM_S);
+    sim_node_call(broker.node, 0, trim_all, &partitions);
+    while (erased < partitions && seconds++ < 3 * 10) {
+        sim_run_for(sim, SIM_S);
+        erased = 0;
+        for (int i = 0; i < partitions; i++) {
+            erased += replica(i)->erasure.erased.v == 1;
+        }
+    }
+    ck_assert_int_eq(erased, partitions);
+}
+END_TEST
+
 static bool all_have_offset(void *offset)
 {
     for (int i = 0; i < first_partition; i++) {
@@ -181,6 +215,7 @@ int main(void)
     tcase_add_loop_test(c, test_quiet__a_busy_neighbour_causes_no_flushes, 0,
                         2);
     tcase_add_test(c, test_quiet__idle_partitions_add_little_to_a_load);
+    tcase_add_test(c, test_quiet__erasure_of_many_partitions_is_on_time);
     suite_add_tcase(suite, c);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
