@@ -259,8 +259,7 @@ static enum err load_delta(struct env *env, const char *dir, uint64_t seq,
     return e;
 }
 
-/* Applies the newest usable delta, if any is newer than `c`. ERR_CORRUPT if
- * that leaves `c` older than the two newest checkpoints. */
+/* Applies the newest usable delta, if any is newer than `c`. */
 static enum err load_deltas(struct env *env, const char *dir,
                             const struct seqs *seqs, uint64_t *newest_seq,
                             struct checkpoint *c)
@@ -268,15 +267,12 @@ static enum err load_deltas(struct env *env, const char *dir,
     uint64_t first = highest(seqs) > c->seq ? highest(seqs) : 0;
     *newest_seq = first > *newest_seq ? first : *newest_seq;
     enum err e = load_delta(env, dir, first, newest_seq, c);
-    if (e == ERR_NOT_FOUND && first == 0) {
-        return ERR_OK;
+    for (int k = 1; k < seqs->n && seqs->v[k] > c->seq && e == ERR_CORRUPT;
+         k++) {
+        e = load_delta(env, dir, seqs->v[k], newest_seq, c);
     }
-    for (int k = 0; k < seqs->n && e == ERR_CORRUPT; k++) {
-        if (seqs->v[k] + 1 == *newest_seq && seqs->v[k] > c->seq) {
-            e = load_delta(env, dir, seqs->v[k], newest_seq, c);
-        }
-    }
-    return e == ERR_CORRUPT && c->bytes != NULL && c->seq + 1 >= *newest_seq
+    return (e == ERR_NOT_FOUND && first == 0) ||
+                   (e == ERR_CORRUPT && c->bytes != NULL)
                ? ERR_OK
                : e;
 }

@@ -389,7 +389,7 @@ START_TEST(test_delta__a_loss_is_never_hidden)
         bool deleted;
         uint64_t seq; /* that is loaded; 0: none */
     } losses[] = {{{NEWEST_DELTA, DELTA_COPY}, false, 3},
-                  {{NEWEST_DELTA, DELTA_COPY, OLDER_DELTA}, false, 0},
+                  {{NEWEST_DELTA, DELTA_COPY, OLDER_DELTA}, false, 1},
                   {{BASE_FILE, BASE_COPY}, false, 0},
                   {{BASE_FILE, BASE_COPY}, true, 0}};
     struct checkpoint c;
