@@ -100,7 +100,10 @@ static void boot(struct env *env, void *arg)
     if (b->goes_alone) {
         if (env_file_write_whole(env, "/data/" QUORUM_RECOVERY_FILE, "0\n",
                                  2) != ERR_OK) {
-            sim_fail(b->world->sim, "b%d cannot be told to go on alone", b->at);
+            /* A disk fault has just begun. The operator tries again. */
+            broker_crash(b, SIM_KILL);
+            broker_restart_later(b, 2 * SIM_S);
+            return;
         }
         b->goes_alone = false;
     }
