@@ -7,7 +7,7 @@
 #ifndef RAFT_HOST_HOST_STORE_H
 #define RAFT_HOST_HOST_STORE_H
 
-#include "raft/log/checkpoint.h"
+#include "raft/log/checkpoint/checkpoint.h"
 #include "raft/group.h"
 
 struct recovery;

@@ -12,7 +12,7 @@
 #include "raft/group.h"
 #include "raft/host/flush_due.h"
 #include "raft/host/stats.h"
-#include "raft/log/checkpoint.h"
+#include "raft/log/checkpoint/checkpoint.h"
 
 struct raft_disk;
 struct settle_round;

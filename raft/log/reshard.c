@@ -7,7 +7,7 @@
 #include "base/hash.h"
 #include "base/log/log.h"
 #include "base/mem.h"
-#include "raft/log/checkpoint.h"
+#include "raft/log/checkpoint/checkpoint.h"
 #include "raft/log/wal.h"
 
 /* A new log makes its files in the background: if there is no room after so

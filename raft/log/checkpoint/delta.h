@@ -13,7 +13,7 @@
 #ifndef RAFT_LOG_CHECKPOINT_DELTA_H
 #define RAFT_LOG_CHECKPOINT_DELTA_H
 
-#include "raft/log/checkpoint.h"
+#include "raft/log/checkpoint/checkpoint.h"
 
 struct checkpoint_bytes {
     const uint8_t *data;

@@ -3,7 +3,7 @@
 #include "base/assert.h"
 #include "base/env/restore/file_restore.h"
 #include "base/log/log.h"
-#include "raft/log/checkpoint.h"
+#include "raft/log/checkpoint/checkpoint.h"
 #include "raft/log/wal_internal.h"
 
 #define CHECK_MS 1000

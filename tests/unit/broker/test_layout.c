@@ -6,7 +6,7 @@
 
 #include "base/mem.h"
 #include "broker/disk/layout.h"
-#include "raft/log/checkpoint.h"
+#include "raft/log/checkpoint/checkpoint.h"
 #include "raft/log/wal.h"
 #include "tests/sim/sim_env.h"
 

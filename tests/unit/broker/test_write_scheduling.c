@@ -1,7 +1,7 @@
 /* How one simulated broker schedules disk writes for several busy
  * partitions. */
 #include "base/env/scheduler/io_scheduler.h"
-#include "tests/unit/support/produced_topic.h"
+#include "tests/unit/support/load/produced_topic.h"
 
 START_TEST(test_scheduling__many_partitions_need_larger_runs)
 {

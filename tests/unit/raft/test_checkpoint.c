@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "raft/log/checkpoint.h"
+#include "raft/log/checkpoint/checkpoint.h"
 #include "tests/sim/sim_env.h"
 
 static struct sim *sim;

@@ -8,7 +8,7 @@
 #include "base/env/env_uv.h"
 #include "partition/storage/dump.h"
 #include "partition/storage/settling.h"
-#include "raft/log/checkpoint.h"
+#include "raft/log/checkpoint/checkpoint.h"
 #include "tools/server/config_load.h"
 #include "tools/cli/output.h"
 

@@ -1,4 +1,4 @@
-#include "raft/log/checkpoint.h"
+#include "raft/log/checkpoint/checkpoint.h"
 
 #include <stdlib.h>
 

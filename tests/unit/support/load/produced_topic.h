@@ -1,7 +1,7 @@
 /* One simulated broker with a topic "t", to whose partitions a test appends
  * directly. */
-#ifndef TESTS_UNIT_SUPPORT_PRODUCED_TOPIC_H
-#define TESTS_UNIT_SUPPORT_PRODUCED_TOPIC_H
+#ifndef TESTS_UNIT_SUPPORT_LOAD_PRODUCED_TOPIC_H
+#define TESTS_UNIT_SUPPORT_LOAD_PRODUCED_TOPIC_H
 
 #include <check.h>
 

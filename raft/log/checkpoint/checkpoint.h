@@ -2,7 +2,7 @@
  * its creation, term and vote.
  *
  * A checkpoint is a full file, checkpoint-<seq>, or lists the changes since the
- * last full one, in checkpoint-delta-<seq> (checkpoint/delta.h). Either gets
+ * last full one, in checkpoint-delta-<seq> (delta.h). Either gets
  * its name only when it is durable, so an invalid file is corrupt and not torn.
  * The newest two checkpoints are kept, with the full ones that they need.
  * `checkpoint-copy` and `checkpoint-delta-copy` repeat the newest of each kind,
@@ -24,8 +24,8 @@
  * blob, u64 settled, u64 its term, u64 index of the configuration, u64 term,
  * u64 vote; creation (wal_format.h), configuration, blob at the end  u32
  * CRC-32C of everything before */
-#ifndef RAFT_LOG_CHECKPOINT_H
-#define RAFT_LOG_CHECKPOINT_H
+#ifndef RAFT_LOG_CHECKPOINT_CHECKPOINT_H
+#define RAFT_LOG_CHECKPOINT_CHECKPOINT_H
 
 #include "base/buffer.h"
 #include "base/feature_level.h"

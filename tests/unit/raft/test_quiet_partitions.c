@@ -1,6 +1,6 @@
 /* What partitions with few records cost a simulated broker. */
 #include "partition/partition_impl.h"
-#include "tests/unit/support/produced_topic.h"
+#include "tests/unit/support/load/produced_topic.h"
 
 #define PARTITIONS_MAX 1000
 
