@@ -414,6 +414,13 @@ static size_t list_partition(void *arg, void *state)
     return HASH_COUNT(gp->groups);
 }
 
+void coordinator_confirm(struct coordinator *c, int32_t index,
+                         struct replicated_read *read)
+{
+    ASSERT(read->confirmation != NULL);
+    replicated_read(c->log, index, read);
+}
+
 enum kafka_error coordinator_list(
     struct coordinator *c, int32_t *cursor,
     void (*each)(void *arg, const struct coordinator_group_view *view),

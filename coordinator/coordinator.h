@@ -207,6 +207,7 @@ struct coordinator_consumer_view {
 /* GROUP_ID_NOT_FOUND: there is none, or it has the classic protocol. */
 struct coordinator_consumer_describe {
     int32_t index;
+    struct replicated_confirmation *confirmation; /* may be NULL */
     struct wire_str group_id;
     void (*cb)(struct coordinator_consumer_describe *req);
     void *arg;
@@ -257,6 +258,7 @@ struct coordinator_fetched_offset {
 };
 struct coordinator_fetch {
     int32_t index;
+    struct replicated_confirmation *confirmation; /* may be NULL */
     int16_t api_version;
     struct wire_str group_id, member_id;
     int32_t member_epoch;     /* -1: not given */
@@ -281,6 +283,7 @@ struct coordinator_group_view {
 /* Linearizable view of one group; strings live until the callback returns. */
 struct coordinator_describe {
     int32_t index;
+    struct replicated_confirmation *confirmation; /* may be NULL */
     int16_t api_version;
     struct wire_str group_id;
     void (*cb)(struct coordinator_describe *req);
@@ -290,6 +293,9 @@ struct coordinator_describe {
 };
 void coordinator_describe(struct coordinator *c,
                           struct coordinator_describe *req);
+/* Waits for a read barrier of the partition, to set read->confirmation. */
+void coordinator_confirm(struct coordinator *c, int32_t index,
+                         struct replicated_read *read);
 /* Calls `each` for the next groups that this shard coordinates; `cursor` is as
  * in replicated_each_piece. The views' `state` and `type` are static strings.
  * COORDINATOR_LOAD_IN_PROGRESS when a partition led here is still loading. */

@@ -199,6 +199,7 @@ void coordinator_fetch(struct coordinator *c, struct coordinator_fetch *req)
         offset_moves_delay_fetch(gp, req)) {
         return;
     }
-    req->read = (struct replicated_read){.cb = fetch_confirmed, .arg = req};
+    req->read = (struct replicated_read){
+        .cb = fetch_confirmed, .arg = req, .confirmation = req->confirmation};
     replicated_read(c->log, req->index, &req->read);
 }

@@ -70,6 +70,8 @@ void coordinator_describe(struct coordinator *c,
         answer_send(c, answer_new(c, req, describe_fire));
         return;
     }
-    req->read = (struct replicated_read){.cb = describe_confirmed, .arg = req};
+    req->read = (struct replicated_read){.cb = describe_confirmed,
+                                         .arg = req,
+                                         .confirmation = req->confirmation};
     replicated_read(c->log, req->index, &req->read);
 }

@@ -62,6 +62,8 @@ static void describe_confirmed(struct replicated_read *read, const void *state)
 void coordinator_consumer_describe(struct coordinator *c,
                                    struct coordinator_consumer_describe *req)
 {
-    req->read = (struct replicated_read){.cb = describe_confirmed, .arg = req};
+    req->read = (struct replicated_read){.cb = describe_confirmed,
+                                         .arg = req,
+                                         .confirmation = req->confirmation};
     replicated_read(c->log, req->index, &req->read);
 }

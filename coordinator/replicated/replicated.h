@@ -168,12 +168,21 @@ struct batch_builder *replicated_records(struct replicated_write *w);
 struct batch_builder *replicated_more_records(struct replicated_write *w);
 
 /* ---- reading ------------------------------------------------------------- */
+/* Lets the reads of one client request share a barrier. A majority confirmed
+ * the leader after the request began, so the committed state is at least as new
+ * as the request requires, until that state is dropped. Zeroed by the caller,
+ * and never reused for a later request. */
+struct replicated_confirmation {
+    uint64_t era; /* private */
+};
+
 /* One read, owned by the caller. `cb` is called once, asynchronously. */
 struct replicated_read {
     /* `state` is NULL after an error, and otherwise valid until `cb`
      * returns. */
     void (*cb)(struct replicated_read *read, const void *state);
     void *arg;
+    struct replicated_confirmation *confirmation; /* may be NULL */
     /* Result. */
     enum kafka_error error;
     /* private */

@@ -365,6 +365,8 @@ static void read_confirmed(struct group_read *barrier, enum err status)
     struct replicated_read *read = barrier->arg;
     if (status != ERR_OK) {
         read->error = KAFKA_NOT_COORDINATOR;
+    } else if (read->confirmation != NULL) {
+        read->confirmation->era = read->era;
     }
     read_end(read);
 }
@@ -379,7 +381,8 @@ void replicated_read(struct replicated_topic *t, int32_t index,
         replicated_ref(r);
         read->era = r->era;
     }
-    if (read->error != KAFKA_NONE) {
+    if (read->error != KAFKA_NONE ||
+        (read->confirmation != NULL && read->confirmation->era == read->era)) {
         read->deferred =
             (struct env_deferred){.cb = read_end_later, .arg = read};
         env_defer(t->env, &read->deferred);

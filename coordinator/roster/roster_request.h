@@ -10,6 +10,7 @@ struct roster_request {
     int32_t index; /* partition of __consumer_offsets */
     struct wire_str group_id;
     struct wire_str member_id, client_id, client_host; /* heartbeats only */
+    struct replicated_confirmation *confirmation; /* reads only; may be NULL */
     struct arena *arena; /* the output is allocated here */
     void (*cb)(struct roster_request *req);
     void *arg;

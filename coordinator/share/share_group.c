@@ -105,7 +105,9 @@ void share_group_describe(struct coordinator *c,
                           struct share_group_describe *describe)
 {
     struct roster_request *req = &describe->request;
-    req->read = (struct replicated_read){.cb = describe_read, .arg = describe};
+    req->read = (struct replicated_read){.cb = describe_read,
+                                         .arg = describe,
+                                         .confirmation = req->confirmation};
     replicated_read(c->log, req->index, &req->read);
 }
 
@@ -148,7 +150,8 @@ void share_group_partitions(struct coordinator *c,
                             struct share_group_partitions *partitions)
 {
     struct roster_request *req = &partitions->request;
-    req->read =
-        (struct replicated_read){.cb = partitions_read, .arg = partitions};
+    req->read = (struct replicated_read){.cb = partitions_read,
+                                         .arg = partitions,
+                                         .confirmation = req->confirmation};
     replicated_read(c->log, req->index, &req->read);
 }

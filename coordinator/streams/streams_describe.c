@@ -152,6 +152,8 @@ void streams_group_describe(struct coordinator *c,
                             struct streams_group_describe *describe)
 {
     struct roster_request *req = &describe->request;
-    req->read = (struct replicated_read){.cb = describe_read, .arg = describe};
+    req->read = (struct replicated_read){.cb = describe_read,
+                                         .arg = describe,
+                                         .confirmation = req->confirmation};
     replicated_read(c->log, req->index, &req->read);
 }

@@ -92,6 +92,11 @@ void group_api_read_more(struct group_step *step)
     env_timer_start(&step->retry, 0);
 }
 
+bool group_api_read_has_room(const struct group_step *step)
+{
+    return step->arena.used + step->missing < FIRST_RESERVATION / 2;
+}
+
 void group_api_read_done(struct group_step *step)
 {
     ASSERT(step->reserved > 0);

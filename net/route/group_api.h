@@ -36,6 +36,8 @@ void group_api_begin(struct request *rq, struct group_step *step,
 void group_api_read(struct request *rq, struct group_step *step,
                     struct broker_shard *owner);
 void group_api_read_done(struct group_step *step);
+/* From `start`: whether another ordinary group is likely to fit. */
+bool group_api_read_has_room(const struct group_step *step);
 /* From `back`: runs the read once more, on the same shard and with the same
  * reservation, in a later event loop iteration. */
 void group_api_read_more(struct group_step *step);

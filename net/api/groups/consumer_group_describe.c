@@ -1,16 +1,15 @@
-/* ConsumerGroupDescribe: one group after the other, each at its coordinator. */
+/* ConsumerGroupDescribe. */
 #include "coordinator/consumer/assign.h"
-#include "net/route/group_api.h"
+#include "net/route/group_reads.h"
 #include "schema/consumer_group_describe.h"
 
 enum { MEMBER_TYPE_CLASSIC = 0, MEMBER_TYPE_CONSUMER = 1 };
 
 struct describe_call {
-    struct group_step step;
+    struct group_reads reads;
     struct consumer_group_describe_request in;
     struct consumer_group_describe_response out;
     struct coordinator_consumer_describe describe;
-    int at;
 };
 
 typedef struct consumer_group_describe_response_assignment assignment;
@@ -40,9 +39,9 @@ static assignment keep_shares(struct group_step *step, const struct share *list,
 static void described(struct coordinator_consumer_describe *d)
 {
     struct describe_call *call = d->arg;
-    struct group_step *step = &call->step;
+    struct group_step *step = &call->reads.step;
     struct consumer_group_describe_response_group *out =
-        &call->out.groups[call->at];
+        &call->out.groups[call->reads.at];
     const struct coordinator_consumer_view *v = &d->view;
     out->error_code = (int16_t)d->error;
     out->group_state = out->assignor_name = WIRE_STR("");
@@ -79,12 +78,18 @@ static void described(struct coordinator_consumer_describe *d)
                 m->classic ? MEMBER_TYPE_CLASSIC : MEMBER_TYPE_CONSUMER,
         };
     }
-    group_api_read_done(step);
+    group_reads_next(&call->reads);
 }
 
-static void start(struct group_step *step, struct coordinator *c)
+static void describe(struct group_reads *reads, struct coordinator *c)
 {
-    struct describe_call *call = (struct describe_call *)step;
+    struct describe_call *call = (struct describe_call *)reads;
+    call->describe = (struct coordinator_consumer_describe){
+        .index = reads->index,
+        .confirmation = reads->confirmation,
+        .group_id = call->in.group_ids[reads->at],
+        .cb = described,
+        .arg = call};
     coordinator_consumer_describe(c, &call->describe);
 }
 
@@ -123,68 +128,51 @@ static void hide(struct consumer_group_describe_response_group *group)
         .authorized_operations = INT32_MIN};
 }
 
-static void resume(void *arg);
-
-static void next(struct describe_call *call, struct request *rq)
+static bool locate(struct group_reads *reads, int i, int32_t *index,
+                   struct broker_shard **owner)
 {
-    for (; call->at < call->in.n_group_ids && !request_is_outgrown(rq);
-         call->at++) {
-        if (!request_may_gather(rq, 0, resume, call)) {
-            return;
-        }
-        struct consumer_group_describe_response_group *out =
-            &call->out.groups[call->at];
-        struct broker_shard *owner = NULL;
-        out->group_id = call->in.group_ids[call->at];
-        out->group_state = out->assignor_name = WIRE_STR("");
-        out->error_message = WIRE_NULL_STR;
-        out->authorized_operations = INT32_MIN;
-        call->describe = (struct coordinator_consumer_describe){
-            .group_id = out->group_id, .cb = described, .arg = call};
-        enum kafka_error e = group_api_locate(
-            rq, ACCESS_DESCRIBE, out->group_id, &call->describe.index, &owner);
-        if (e == KAFKA_NONE && out->group_id.n <= 0) {
-            e = KAFKA_INVALID_GROUP_ID;
-        }
-        if (e == KAFKA_NONE) {
-            group_api_read(rq, &call->step, owner);
-            return;
-        }
-        out->error_code = (int16_t)e;
+    struct describe_call *call = (struct describe_call *)reads;
+    struct consumer_group_describe_response_group *out = &call->out.groups[i];
+    out->group_id = call->in.group_ids[i];
+    out->group_state = out->assignor_name = WIRE_STR("");
+    out->error_message = WIRE_NULL_STR;
+    out->authorized_operations = INT32_MIN;
+    enum kafka_error e = group_api_locate(reads->step.rq, ACCESS_DESCRIBE,
+                                          out->group_id, index, owner);
+    if (e == KAFKA_NONE && out->group_id.n <= 0) {
+        e = KAFKA_INVALID_GROUP_ID;
     }
-    if (api_ends_outgrown(rq)) {
-        return;
-    }
-    request_respond(rq, &consumer_group_describe_response_message, &call->out);
+    out->error_code = (int16_t)e;
+    return e == KAFKA_NONE;
 }
 
-static void resume(void *arg)
+static void back(struct group_reads *reads, int at)
 {
-    struct describe_call *call = arg;
-    next(call, call->step.rq);
-}
-
-static void back(struct group_step *step)
-{
-    struct describe_call *call = (struct describe_call *)step;
-    struct consumer_group_describe_response_group *out =
-        &call->out.groups[call->at++];
+    struct describe_call *call = (struct describe_call *)reads;
+    struct request *rq = reads->step.rq;
+    struct consumer_group_describe_response_group *out = &call->out.groups[at];
     if (call->in.include_authorized_operations &&
         out->error_code == KAFKA_NONE) {
-        out->authorized_operations =
-            access_group_operations(step->rq, out->group_id);
+        out->authorized_operations = access_group_operations(rq, out->group_id);
     }
     for (int i = 0; i < out->n_members; i++) {
-        if (!name_topics(step->rq, &out->members[i].assignment) ||
-            !name_topics(step->rq, &out->members[i].target_assignment)) {
+        if (!name_topics(rq, &out->members[i].assignment) ||
+            !name_topics(rq, &out->members[i].target_assignment)) {
             hide(out);
         }
     }
-    next(call, step->rq);
+}
+
+static void respond(struct group_reads *reads)
+{
+    request_respond(reads->step.rq, &consumer_group_describe_response_message,
+                    &((struct describe_call *)reads)->out);
 }
 
 void api_consumer_group_describe(struct request *rq)
 {
+    static const struct group_reads_ops ops = {
+        .locate = locate, .read = describe, .back = back, .done = respond};
     struct describe_call *call = api_alloc(rq, 1, sizeof *call);
     if (!request_decode(rq, &consumer_group_describe_request_message,
                         &call->in)) {
@@ -194,8 +182,5 @@ void api_consumer_group_describe(struct request *rq)
     call->out.n_groups = call->in.n_group_ids;
     call->out.groups =
         api_alloc(rq, (size_t)call->in.n_group_ids, sizeof *call->out.groups);
-    call->step.rq = rq;
-    call->step.start = start;
-    call->step.back = back;
-    next(call, rq);
+    group_reads_begin(&call->reads, rq, &ops, call->in.n_group_ids);
 }

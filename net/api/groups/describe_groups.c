@@ -1,23 +1,12 @@
-#include "net/route/group_api.h"
+#include "net/route/group_reads.h"
 #include "schema/describe_groups.h"
 
-struct describe_call;
-
-struct describe_one {
-    struct group_step step;
-    struct describe_call *call;
-    struct coordinator_describe describe;
-    struct describe_groups_response_group *out;
-};
-
 struct describe_call {
-    struct request *rq;
+    struct group_reads reads;
     struct describe_groups_request in;
     struct describe_groups_response out;
-    int next; /* group to be asked */
+    struct coordinator_describe describe;
 };
-
-static void call_go_on(struct describe_call *call);
 
 static void group_error(struct request *rq, enum kafka_error error,
                         struct describe_groups_response_group *out)
@@ -36,16 +25,18 @@ static void group_error(struct request *rq, enum kafka_error error,
 
 static void described(struct coordinator_describe *d)
 {
-    struct describe_one *one = d->arg;
-    struct group_step *step = &one->step;
-    struct describe_groups_response_group *out = one->out;
+    struct describe_call *call = d->arg;
+    struct group_step *step = &call->reads.step;
+    struct describe_groups_response_group *out =
+        &call->out.groups[call->reads.at];
     const struct coordinator_group_view *v = &d->view;
     out->n_members = 0;
     if (v->error != KAFKA_NONE) {
         group_error(step->rq, v->error, out);
-        group_api_read_done(step);
+        group_reads_next(&call->reads);
         return;
     }
+    out->error_code = KAFKA_NONE;
     out->error_message = WIRE_NULL_STR;
     out->group_state = group_api_keep(step, v->state);
     out->protocol_type = group_api_keep(step, v->protocol_type);
@@ -64,73 +55,59 @@ static void described(struct coordinator_describe *d)
             .member_assignment = group_api_keep_bytes(step, m->assignment),
         };
     }
-    group_api_read_done(step);
+    group_reads_next(&call->reads);
 }
 
-static void describe_start(struct group_step *step, struct coordinator *c)
+static void describe(struct group_reads *reads, struct coordinator *c)
 {
-    struct describe_one *one = (struct describe_one *)step;
-    coordinator_describe(c, &one->describe);
+    struct describe_call *call = (struct describe_call *)reads;
+    call->describe = (struct coordinator_describe){
+        .index = reads->index,
+        .confirmation = reads->confirmation,
+        .api_version = reads->step.rq->api_version,
+        .group_id = call->in.groups[reads->at],
+        .cb = described,
+        .arg = call};
+    coordinator_describe(c, &call->describe);
 }
 
-static void describe_back(struct group_step *step)
+static bool locate(struct group_reads *reads, int i, int32_t *index,
+                   struct broker_shard **owner)
 {
-    struct describe_one *one = (struct describe_one *)step;
-    if (one->call->in.include_authorized_operations &&
-        one->out->error_code == KAFKA_NONE) {
-        one->out->authorized_operations =
-            access_group_operations(step->rq, one->out->group_id);
+    struct describe_call *call = (struct describe_call *)reads;
+    struct describe_groups_response_group *out = &call->out.groups[i];
+    out->group_id = call->in.groups[i];
+    out->authorized_operations = INT32_MIN;
+    enum kafka_error e = group_api_locate(reads->step.rq, ACCESS_DESCRIBE,
+                                          out->group_id, index, owner);
+    if (e != KAFKA_NONE) {
+        group_error(reads->step.rq, e, out);
     }
-    call_go_on(one->call);
+    return e == KAFKA_NONE;
 }
 
-static void resume(void *call)
+static void back(struct group_reads *reads, int i)
 {
-    call_go_on(call);
+    struct describe_call *call = (struct describe_call *)reads;
+    struct describe_groups_response_group *out = &call->out.groups[i];
+    if (call->in.include_authorized_operations &&
+        out->error_code == KAFKA_NONE) {
+        out->authorized_operations =
+            access_group_operations(reads->step.rq, out->group_id);
+    }
 }
 
-/* One group after the other. */
-static void call_go_on(struct describe_call *call)
+static void respond(struct group_reads *reads)
 {
-    struct request *rq = call->rq;
-    while (call->next < call->in.n_groups && !request_is_outgrown(rq)) {
-        if (!request_may_gather(rq, 0, resume, call)) {
-            return;
-        }
-        struct wire_str group = call->in.groups[call->next];
-        struct describe_groups_response_group *out =
-            &call->out.groups[call->next++];
-        struct describe_one *one = api_alloc(rq, 1, sizeof *one);
-        struct broker_shard *owner = NULL;
-        out->group_id = group;
-        out->authorized_operations = INT32_MIN;
-        one->call = call;
-        one->out = out;
-        one->describe.group_id = api_text(group);
-        one->describe.api_version = rq->api_version;
-        one->describe.cb = described;
-        one->describe.arg = one;
-        enum kafka_error e = group_api_locate(rq, ACCESS_DESCRIBE, group,
-                                              &one->describe.index, &owner);
-        if (e != KAFKA_NONE) {
-            group_error(rq, e, out);
-            continue;
-        }
-        one->step.start = describe_start;
-        one->step.back = describe_back;
-        group_api_read(rq, &one->step, owner);
-        return;
-    }
-    if (api_ends_outgrown(rq)) {
-        return;
-    }
-    request_respond(rq, &describe_groups_response_message, &call->out);
+    request_respond(reads->step.rq, &describe_groups_response_message,
+                    &((struct describe_call *)reads)->out);
 }
 
 void api_describe_groups(struct request *rq)
 {
+    static const struct group_reads_ops ops = {
+        .locate = locate, .read = describe, .back = back, .done = respond};
     struct describe_call *call = api_alloc(rq, 1, sizeof *call);
-    call->rq = rq;
     if (!request_decode(rq, &describe_groups_request_message, &call->in)) {
         return;
     }
@@ -138,5 +115,5 @@ void api_describe_groups(struct request *rq)
     describe_groups_response_init(&call->out);
     call->out.groups = api_alloc(rq, (size_t)n, sizeof *call->out.groups);
     call->out.n_groups = n;
-    call_go_on(call);
+    group_reads_begin(&call->reads, rq, &ops, n);
 }

@@ -1,13 +1,12 @@
 /* OffsetFetch: up to version 7 one group, from 8 on several; each group is
  * asked at its coordinator's shard. */
 #include "net/limits.h"
-#include "net/route/group_api.h"
+#include "net/route/group_reads.h"
 #include "schema/offset_fetch.h"
 
 struct fetch_call;
 
 struct fetch_group {
-    struct group_step step;
     struct fetch_call *call;
     struct coordinator_fetch fetch;
     struct coordinator_fetched_offset *kept; /* of an `all` fetch */
@@ -16,11 +15,11 @@ struct fetch_group {
 };
 
 struct fetch_call {
+    struct group_reads reads;
     struct request *rq;
     struct offset_fetch_request in;
     struct fetch_group *groups;
     int n_groups;
-    int next;         /* group to be asked, version 8 and later */
     size_t n_offsets; /* named, or found so far */
 };
 
@@ -191,12 +190,10 @@ static void respond(struct fetch_call *call)
     request_respond(rq, &offset_fetch_response_message, &out);
 }
 
-static void call_go_on(struct fetch_call *call);
-
 static void fetched(struct coordinator_fetch *fetch)
 {
     struct fetch_group *g = fetch->arg;
-    struct group_step *step = &g->step;
+    struct group_step *step = &g->call->reads.step;
     struct coordinator_fetched_offset *o = fetch->offsets;
     int n = fetch->error == KAFKA_NONE ? fetch->n_offsets : 0;
     if (fetch->all) {
@@ -213,12 +210,14 @@ static void fetched(struct coordinator_fetch *fetch)
     for (int i = 0; !fetch->all && i < n; i++) {
         o[i].metadata = group_api_keep(step, o[i].metadata);
     }
-    group_api_read_done(step);
+    group_reads_next(&g->call->reads);
 }
 
-static void fetch_start(struct group_step *step, struct coordinator *c)
+static void fetch_start(struct group_reads *reads, struct coordinator *c)
 {
-    struct fetch_group *g = (struct fetch_group *)step;
+    struct fetch_group *g = &((struct fetch_call *)reads)->groups[reads->at];
+    g->fetch.index = reads->index;
+    g->fetch.confirmation = reads->confirmation;
     g->fetch.n_offsets = g->fetch.all ? 0 : g->fetch.n_offsets;
     for (int i = 0; i < g->fetch.n_offsets; i++) {
         conceal_one(&g->fetch.offsets[i],
@@ -255,35 +254,13 @@ static void conceal(struct fetch_group *g)
     }
 }
 
-static void fetch_back(struct group_step *step)
+static void fetch_back(struct group_reads *reads, int i)
 {
-    struct fetch_group *g = (struct fetch_group *)step;
+    struct fetch_group *g = &((struct fetch_call *)reads)->groups[i];
     if (g->fetch.error == KAFKA_NONE) {
         conceal(g);
         g->call->n_offsets += (size_t)(g->fetch.all ? g->n_kept : 0);
     }
-    call_go_on(g->call);
-}
-
-/* False: decided without asking the coordinator. */
-static bool group_begin(struct fetch_group *g, struct wire_str group)
-{
-    struct request *rq = g->call->rq;
-    struct broker_shard *owner = NULL;
-    g->fetch.api_version = rq->api_version;
-    g->fetch.group_id = api_text(group);
-    g->fetch.require_stable = g->call->in.require_stable;
-    g->fetch.cb = fetched;
-    g->fetch.arg = g;
-    g->fetch.error =
-        group_api_locate(rq, ACCESS_DESCRIBE, group, &g->fetch.index, &owner);
-    if (g->fetch.error != KAFKA_NONE) {
-        return false;
-    }
-    g->step.start = fetch_start;
-    g->step.back = fetch_back;
-    group_api_read(rq, &g->step, owner);
-    return true;
 }
 
 static void ask(struct coordinator_fetched_offset *o, struct wire_str topic,
@@ -296,7 +273,7 @@ static void ask(struct coordinator_fetched_offset *o, struct wire_str topic,
     o->metadata = (struct wire_str){.p = "", .n = 0};
 }
 
-static bool begin_old(struct fetch_call *call, size_t n)
+static void prepare_old(struct fetch_call *call, size_t n)
 {
     struct request *rq = call->rq;
     const struct offset_fetch_request *in = &call->in;
@@ -313,10 +290,10 @@ static bool begin_old(struct fetch_call *call, size_t n)
             ask(o++, in->topics[t].name, in->topics[t].partition_indexes[p]);
         }
     }
-    return group_begin(g, in->group_id);
+    g->fetch.group_id = in->group_id;
 }
 
-static bool begin_group(struct fetch_call *call, int i, size_t n)
+static void prepare_group(struct fetch_call *call, int i, size_t n)
 {
     struct request *rq = call->rq;
     const struct offset_fetch_request_group *in = &call->in.groups[i];
@@ -343,17 +320,13 @@ static bool begin_group(struct fetch_call *call, int i, size_t n)
             ask(&o[g->fetch.n_offsets++], name, ti->partition_indexes[p]);
         }
     }
-    return group_begin(g, in->group_id);
-}
-
-static void resume(void *call)
-{
-    call_go_on(call);
+    g->fetch.group_id = in->group_id;
 }
 
 /* How many partitions the request names for group `i`. */
-static size_t n_named(const struct fetch_call *call, int i)
+static size_t n_named(const struct group_reads *reads, int i)
 {
+    const struct fetch_call *call = (const struct fetch_call *)reads;
     const struct offset_fetch_request *in = &call->in;
     bool old = call->rq->api_version < 8;
     size_t n = 0;
@@ -364,38 +337,54 @@ static size_t n_named(const struct fetch_call *call, int i)
     return n;
 }
 
-/* False: the request has paused, or was closed. */
-static bool reserve(struct fetch_call *call, size_t bytes)
+static bool locate(struct group_reads *reads, int i, int32_t *index,
+                   struct broker_shard **owner)
 {
-    return request_may_gather(call->rq, bytes, resume, call) &&
-           !api_ends_outgrown(call->rq);
+    struct fetch_call *call = (struct fetch_call *)reads;
+    struct coordinator_fetch *fetch = &call->groups[i].fetch;
+    size_t n = n_named(reads, i);
+    call->n_offsets += n;
+    if (call->rq->api_version < 8) {
+        prepare_old(call, n);
+    } else {
+        prepare_group(call, i, n);
+    }
+    fetch->api_version = call->rq->api_version;
+    fetch->require_stable = call->in.require_stable;
+    fetch->cb = fetched;
+    fetch->arg = &call->groups[i];
+    fetch->error = group_api_locate(call->rq, ACCESS_DESCRIBE, fetch->group_id,
+                                    index, owner);
+    return fetch->error == KAFKA_NONE;
 }
 
-/* One group after the other. */
-static void call_go_on(struct fetch_call *call)
+static void respond_when_reserved(void *arg)
 {
     const size_t response_bytes = /* of an offset, at most */
         sizeof(struct offset_fetch_response_group_topic) +
         sizeof(struct offset_fetch_response_partition);
-    while (call->next < call->n_groups) {
-        size_t n = n_named(call, call->next);
-        if (!reserve(call, n * sizeof(struct coordinator_fetched_offset))) {
-            return;
-        }
-        int i = call->next++;
-        call->n_offsets += n;
-        if (call->rq->api_version < 8 ? begin_old(call, n)
-                                      : begin_group(call, i, n)) {
-            return;
-        }
-    }
-    if (reserve(call, call->n_offsets * response_bytes)) {
+    struct fetch_call *call = arg;
+    if (request_may_gather(call->rq, call->n_offsets * response_bytes,
+                           respond_when_reserved, call) &&
+        !api_ends_outgrown(call->rq)) {
         respond(call);
     }
 }
 
+static void all_fetched(struct group_reads *reads)
+{
+    respond_when_reserved(reads);
+}
+
 void api_offset_fetch(struct request *rq)
 {
+    static const struct group_reads_ops ops = {
+        .n_named = n_named,
+        .named_bytes = sizeof(struct coordinator_fetched_offset),
+        .locate = locate,
+        .read = fetch_start,
+        .back = fetch_back,
+        .done = all_fetched};
     struct fetch_call *call = api_alloc(rq, 1, sizeof *call);
     call->rq = rq;
     if (!request_decode(rq, &offset_fetch_request_message, &call->in)) {
@@ -403,5 +392,5 @@ void api_offset_fetch(struct request *rq)
     }
     call->n_groups = rq->api_version < 8 ? 1 : call->in.n_groups;
     call->groups = api_alloc(rq, (size_t)call->n_groups, sizeof *call->groups);
-    call_go_on(call);
+    group_reads_begin(&call->reads, rq, &ops, call->n_groups);
 }

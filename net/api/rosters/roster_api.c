@@ -1,8 +1,12 @@
 #include "net/api/rosters/roster_api.h"
 
-/* Groups read per event loop iteration. A group that fails at once calls back
- * synchronously, so this limit bounds the recursion. */
-#define GROUPS_PER_ITERATION 64
+static enum kafka_error admit(struct request *rq, const char *feature,
+                              enum access op, struct wire_str group)
+{
+    return feature_is_enabled(rq->shard->image, feature)
+               ? access_group(rq, op, group)
+               : KAFKA_UNSUPPORTED_VERSION;
+}
 
 bool roster_api_prepare(struct group_step *step, struct roster_request *req,
                         const char *feature, enum access op,
@@ -10,9 +14,7 @@ bool roster_api_prepare(struct group_step *step, struct roster_request *req,
 {
     *req = (struct roster_request){
         .group_id = group, .arena = &step->arena, .arg = step};
-    req->error = feature_is_enabled(step->rq->shard->image, feature)
-                     ? access_group(step->rq, op, group)
-                     : KAFKA_UNSUPPORTED_VERSION;
+    req->error = admit(step->rq, feature, op, group);
     return req->error == KAFKA_NONE;
 }
 
@@ -39,10 +41,13 @@ void roster_api_write(struct group_step *step, struct roster_request *req)
 
 struct wire_str roster_api_message(const struct roster_request *req)
 {
-    if (req->message != NULL) {
-        return wire_str_of(req->message);
-    }
-    switch ((int)req->error) {
+    return req->message != NULL ? wire_str_of(req->message)
+                                : roster_api_generic_message(req->error);
+}
+
+struct wire_str roster_api_generic_message(enum kafka_error error)
+{
+    switch ((int)error) {
         case KAFKA_UNSUPPORTED_VERSION:
             return WIRE_STR(
                 "This type of group is not enabled. Finalize the upgrade "
@@ -63,51 +68,27 @@ struct wire_str roster_api_message(const struct roster_request *req)
     }
 }
 
-static void was_read(struct roster_request *req)
+enum kafka_error roster_api_locate(struct request *rq, const char *feature,
+                                   struct wire_str group, int32_t *index,
+                                   struct broker_shard **owner)
 {
-    group_api_read_done(req->arg);
+    enum kafka_error e = admit(rq, feature, ACCESS_DESCRIBE, group);
+    if (e != KAFKA_NONE) {
+        return e;
+    }
+    return group.n == 0
+               ? KAFKA_INVALID_GROUP_ID
+               : group_api_locate(rq, ACCESS_GRANTED, group, index, owner);
 }
 
-static void read_group(struct env_timer *timer)
+struct roster_request roster_api_read(struct group_reads *reads,
+                                      struct wire_str group,
+                                      void (*cb)(struct roster_request *req))
 {
-    struct roster_reader *reader = timer->arg;
-    struct group_step *step = &reader->step;
-    struct roster_request *req = reader->request;
-    struct broker_shard *owner = NULL;
-    if (api_ends_outgrown(step->rq)) {
-        return;
-    }
-    if (reader->at == reader->n_groups) {
-        request_respond(step->rq, reader->message, reader->response);
-        return;
-    }
-    if (roster_api_prepare(step, req, reader->feature, ACCESS_DESCRIBE,
-                           reader->groups[reader->at])) {
-        req->error = req->group_id.n == 0
-                         ? KAFKA_INVALID_GROUP_ID
-                         : group_api_locate(step->rq, ACCESS_GRANTED,
-                                            req->group_id, &req->index, &owner);
-    }
-    if (req->error != KAFKA_NONE) {
-        step->back(step);
-        return;
-    }
-    req->cb = was_read;
-    group_api_read(step->rq, step, owner);
-}
-
-void roster_reader_begin(struct roster_reader *reader)
-{
-    env_timer_init(reader->step.rq->shard->env, &reader->timer, read_group,
-                   reader);
-    read_group(&reader->timer);
-}
-
-void roster_reader_next(struct roster_reader *reader)
-{
-    if (++reader->at % GROUPS_PER_ITERATION == 0) {
-        env_timer_start(&reader->timer, 0);
-    } else {
-        read_group(&reader->timer);
-    }
+    return (struct roster_request){.index = reads->index,
+                                   .group_id = group,
+                                   .confirmation = reads->confirmation,
+                                   .arena = &reads->step.arena,
+                                   .cb = cb,
+                                   .arg = reads};
 }

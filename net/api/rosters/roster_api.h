@@ -5,7 +5,7 @@
 
 #include "coordinator/roster/roster_request.h"
 #include "metadata/image/features.h"
-#include "net/route/group_api.h"
+#include "net/route/group_reads.h"
 
 /* Initializes `req` for a step whose `rq`, `start` and `back` are set. Returns
  * false, with the error in `req`, if `feature` is disabled or `op` is
@@ -18,22 +18,16 @@ void roster_api_write(struct group_step *step, struct roster_request *req);
 /* The coordinator's error message, or else a generic message for the error
  * code, or null. */
 struct wire_str roster_api_message(const struct roster_request *req);
+struct wire_str roster_api_generic_message(enum kafka_error error);
 
-/* Reads several groups, one after the other. */
-struct roster_reader {
-    struct group_step step; /* the caller sets `rq`, `start` and `back` */
-    struct roster_request *request;
-    const char *feature;
-    const struct wire_str *groups;
-    int n_groups;
-    const struct codec_message *message;
-    const void *response;
-    int at;                 /* index of the current group */
-    struct env_timer timer; /* private */
-};
-void roster_reader_begin(struct roster_reader *reader);
-/* Reads the next group, or responds after the last. Call from `back`, which
- * also runs after errors. */
-void roster_reader_next(struct roster_reader *reader);
+/* Like group_api_locate, for a read of a group that needs `feature`. */
+enum kafka_error roster_api_locate(struct request *rq, const char *feature,
+                                   struct wire_str group, int32_t *index,
+                                   struct broker_shard **owner);
+/* For group_reads_ops.read: the request that reads the current group. Its `arg`
+ * is `reads`. */
+struct roster_request roster_api_read(struct group_reads *reads,
+                                      struct wire_str group,
+                                      void (*cb)(struct roster_request *req));
 
 #endif
