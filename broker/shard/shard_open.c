@@ -309,6 +309,10 @@ enum err shard_open(struct broker_shard *s)
         .no_small_transactions = b->options.small_limits.no_small_transactions,
     };
     s->transactions = transactions_new(&to_end);
+    /* Until the metadata has caught up, the coordinators would act on topics
+     * that were since created, undeleted or created again. */
+    replicated_topic_hold(coordinator_log(s->coordinator), true);
+    replicated_topic_hold(transactions_log(s->transactions), true);
     transaction_calls_open(s);
     share_route_open(s);
     b->options.front->shard_open(s);

@@ -430,6 +430,8 @@ static void caught_up(struct env_post *post)
     mem_free(news);
     s->caught_up = true;
     s->postponed = false;
+    replicated_topic_hold(coordinator_log(s->coordinator), false);
+    replicated_topic_hold(transactions_log(s->transactions), false);
     shard_limit_newcomers(s);
     shard_members_caught_up(s);
     sweeper_start(s);

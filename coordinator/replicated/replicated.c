@@ -364,7 +364,7 @@ static void load_step(struct env_timer *timer)
         /* Wait for the rest of the log to commit. The log can grow during
          * loading, because an admin client may produce to this partition. */
         env_timer_start(&r->load, 1);
-    } else {
+    } else if (!r->topic->held) {
         ASSERT(r->replayed.v == committed.v);
         r->phase = REPLICATED_LIVE;
         r->ops->live(r->state);
@@ -535,6 +535,16 @@ struct replicated_topic *replicated_topic_new(struct env *env, const char *name,
     t->ops = ops;
     t->arg = arg;
     return t;
+}
+
+void replicated_topic_hold(struct replicated_topic *t, bool held)
+{
+    t->held = held;
+    for (struct replicated *r = t->partitions; r != NULL; r = r->hh.next) {
+        if (r->phase == REPLICATED_LOADS && !env_timer_running(&r->load)) {
+            env_timer_start(&r->load, 0);
+        }
+    }
 }
 
 void replicated_topic_stop(struct replicated_topic *t)

@@ -59,6 +59,8 @@ struct replicated_ops {
 struct replicated_topic *replicated_topic_new(struct env *env, const char *name,
                                               const struct replicated_ops *ops,
                                               void *arg);
+/* While the topic is held, a loaded state does not become live. */
+void replicated_topic_hold(struct replicated_topic *t, bool held);
 /* Drops all state. Later requests get NOT_COORDINATOR. Idempotent. */
 void replicated_topic_stop(struct replicated_topic *t);
 /* Stops and frees `t`. Requests in flight still complete. */

@@ -13,6 +13,7 @@ struct replicated_topic {
     void *arg;
     struct replicated *partitions; /* uthash, by index */
     uint64_t next_era;
+    bool held;
     bool stopped;
 };
 

@@ -482,6 +482,10 @@ kafka_offset retention_local_start(const struct partition *p)
 static void retain(struct partition *p)
 {
     log_index index;
+    const bool *has_started = p->shard->options.has_started;
+    if (has_started != NULL && !*has_started) {
+        return; /* the topic's retention may have been raised since */
+    }
     /* A mirror follows the log start of its source. */
     if (!p->config.cleanup_delete || mirror_check_write(p) != KAFKA_NONE) {
         return;
