@@ -12,6 +12,7 @@
 #include "metadata/metadata_impl.h"
 #include "metadata/placement/drain.h"
 #include "metadata/tier/round.h"
+#include "raft/host/disk.h"
 
 static const struct group_ops metadata_group_ops;
 
@@ -293,6 +294,14 @@ static void note_formed(struct metadata *m)
     env_work_submit(m->env, ENV_POOL_IO, &f->work);
 }
 
+static void postpone_snapshot(struct metadata *m)
+{
+    if (m->group != NULL) {
+        group_postpone_flush(m->group,
+                             snapshot_log_bytes_min(m->image, &m->snapshot));
+    }
+}
+
 static void sm_applied(void *sm, const struct group_entry *entry)
 {
     struct metadata *m = sm;
@@ -306,6 +315,7 @@ static void sm_applied(void *sm, const struct group_entry *entry)
             env_fatal(m->env, "entry %llu of the metadata log %s",
                       (unsigned long long)entry->index.v, not_applied(e));
         }
+        postpone_snapshot(m);
         heartbeat_soon(m); /* somebody may wait for it */
     }
     m->applied = entry->index;
@@ -409,6 +419,7 @@ static void sm_settled(void *sm, struct settle_job *job)
     if (job->status == ERR_OK && s->bytes.size > 0) {
         m->snapshot_before = m->snapshot;
         m->snapshot = s->ref;
+        postpone_snapshot(m);
         old_snapshots_replaced(m);
     }
     buffer_free(&s->bytes);

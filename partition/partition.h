@@ -82,8 +82,8 @@ struct partition_shard_options {
                                  * they get copies. 0: as read_bytes_max */
     struct compaction_memory
         *compaction_memory; /* of all shards; may be NULL */
-    /* Compaction waits until this is true. Before, the broker's time may be too
-     * early for the deadlines of tombstones. NULL: it does not wait. */
+    /* Compaction and retention wait until this is true. Before, the broker's
+     * time and the topic's settings may be outdated. NULL: no waiting. */
     const bool *has_started;
     /* The read cache (read/page_cache.h). */
     bool direct_writes;

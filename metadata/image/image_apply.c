@@ -962,6 +962,32 @@ static enum err batch_check(const struct image *image, const uint8_t *batch,
     return e;
 }
 
+/* The frequent records, which a restarted broker can do without until it has
+ * caught up. Any other may replace a secret that the last snapshot holds, or be
+ * needed to reach the other brokers. */
+static bool may_stay_in_log(enum record_type type)
+{
+    switch ((int)type) {
+        case RECORD_TOPIC:
+        case RECORD_TOPIC_MEMBERS:
+        case RECORD_TOPIC_DELETED:
+        case RECORD_TOPIC_HISTORY:
+        case RECORD_TOPIC_CONFIG:
+        case RECORD_PARTITIONS:
+        case RECORD_LEADER:
+        case RECORD_MOVE:
+        case RECORD_MEMBERS:
+        case RECORD_BROKER_LIVE:
+        case RECORD_COUNTERS:
+        case RECORD_PRODUCER_RANGES:
+        case RECORD_REQUEST:
+        case RECORD_AUDIT:
+            return true;
+        default:
+            return false;
+    }
+}
+
 enum err image_apply(struct image *image, log_index index,
                      const uint8_t *record, size_t size,
                      image_change_fn changed_fn, void *arg)
@@ -981,6 +1007,9 @@ enum err image_apply(struct image *image, log_index index,
         e = record_next(&r, &one);
         ASSERT(e == ERR_OK);
         apply_record(&a, &one);
+        if (!may_stay_in_log(one.type)) {
+            image->urgent_version = index;
+        }
         record_free(&one);
     }
     end_acl_run(&a);

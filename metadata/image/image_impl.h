@@ -41,6 +41,8 @@ struct image_answer {
 
 struct image {
     log_index version;
+    /* The last entry with a record that must reach a snapshot soon. */
+    log_index urgent_version;
     struct uuid cluster;
     struct topic_node *by_name;
     struct topic_node *by_id;

@@ -9,9 +9,12 @@
 #include "base/env/restore/file_pair.h"
 #include "base/limits.h"
 #include "base/log/log.h"
+#include "metadata/image/image_impl.h"
 #include "metadata/limits.h"
 
 #define COPY_SUFFIX ".copy"
+/* A snapshot up to this size costs no more than the rest of a flush. */
+#define SMALL_SNAPSHOT ((uint64_t)16 << 10)
 
 static const char magic[8] = {'F', 'L', 'M', 'D', 'S', 'N', 'A', 'P'};
 
@@ -39,6 +42,13 @@ void snapshot_make(const struct image *image, struct buffer *out,
     ASSERT(head.size == SNAPSHOT_HEAD);
     memcpy(out->data, head.data, SNAPSHOT_HEAD);
     buffer_free(&head);
+}
+
+uint64_t snapshot_log_bytes_min(const struct image *image,
+                                const struct snapshot_ref *newest)
+{
+    bool is_urgent = image->urgent_version.v > newest->index.v;
+    return is_urgent || newest->size <= SMALL_SNAPSHOT ? 0 : newest->size;
 }
 
 void snapshot_path(const char *dir, log_index index, char path[4096])

@@ -30,6 +30,10 @@ struct snapshot_ref {
 /* The whole file's bytes for this image; sets `ref`. */
 void snapshot_make(const struct image *image, struct buffer *out,
                    struct snapshot_ref *ref);
+/* How many bytes of log entries are worth replacing `newest` with a snapshot of
+ * this image. 0: the next flush should write one. */
+uint64_t snapshot_log_bytes_min(const struct image *image,
+                                const struct snapshot_ref *newest);
 void snapshot_path(const char *dir, log_index index, char path[4096]);
 void snapshot_blob_write(const struct snapshot_ref *ref,
                          uint8_t blob[SNAPSHOT_BLOB]);

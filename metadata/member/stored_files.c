@@ -1,6 +1,7 @@
 #include "metadata/member/stored_files.h"
 
 #include "metadata/metadata_impl.h"
+#include "raft/recovery/divergence.h"
 
 log_index metadata_snapshot_index(const struct metadata *m)
 {
@@ -12,6 +13,7 @@ enum err metadata_remake_snapshot(const struct metadata *m,
                                   struct snapshot_ref *ref)
 {
     if (image_version(m->image).v != m->snapshot.index.v) {
+        (void)group_flush_applied(m->group);
         return ERR_NOT_READY;
     }
     snapshot_make(m->image, bytes, ref);

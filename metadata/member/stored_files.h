@@ -13,8 +13,8 @@ struct metadata;
 /* The index of the snapshot that the checkpoint names; 0 if there is none. */
 log_index metadata_snapshot_index(const struct metadata *m);
 /* Encodes that snapshot again. The caller frees `bytes`, also after an error.
- * ERR_NOT_READY: the metadata has changed, and the next flush writes a newer
- * snapshot. */
+ * ERR_NOT_READY: the metadata has changed, so this has requested a flush, which
+ * writes a newer snapshot. */
 MUST_USE enum err metadata_remake_snapshot(const struct metadata *m,
                                            struct buffer *bytes,
                                            struct snapshot_ref *ref);

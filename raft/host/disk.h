@@ -49,5 +49,9 @@ void raft_disk_fail(struct raft_disk *disk, enum err status);
 
 /* The state machine declined a flush for a moment, and accepts one again. */
 void group_flush_resume(struct group *g);
+/* For a state machine whose flush writes `bytes`, however few entries it takes.
+ * The flush waits for as many bytes of entries, for ten minutes at most, unless
+ * the WAL, the log buffer or a stop needs it. 0 ends that. */
+void group_postpone_flush(struct group *g, uint64_t bytes);
 
 #endif

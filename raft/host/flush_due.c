@@ -35,6 +35,8 @@
 /* At this age a Raft group no longer waits for the budget. That bounds the
  * length of the WAL, and so the time of a restart. */
 #define DEADLINE_MS 150000
+/* The same for a postponed flush. Until then, the WAL has the only copy. */
+#define POSTPONED_MS 600000
 
 static uint64_t smaller(uint64_t a, uint64_t b)
 {
@@ -67,25 +69,6 @@ static uint64_t age_ms(const struct group *g)
     return group_now(g) - g->flush.dirty_ms;
 }
 
-static void make_due(struct group *g)
-{
-    if (!g->flush.in_progress && g->life == GROUP_OPEN) {
-        group_list_add(g, LIST_DUE);
-    }
-}
-
-/* ---- due at once --------------------------------------------------------- */
-static uint64_t due_bytes(const struct raft_host *host)
-{
-    uint64_t n = host->lists[LIST_DIRTY].n + 1U, share = PENDING_BYTES / n;
-    if (share > PENDING_BYTES_LARGE && host->wal != NULL) {
-        uint64_t part = wal_buffer_bytes_max(host->wal) / PENDING_BUFFER_PART;
-        share = smaller(share, larger(part / n, PENDING_BYTES_LARGE));
-    }
-    return smaller(larger(share, PENDING_BYTES_MIN),
-                   host->options.settle_bytes);
-}
-
 /* The chunk of the oldest applied entry that is neither flushed nor in a tail
  * chunk, or NULL. */
 static const struct log_chunk *oldest_chunk(struct group *g)
@@ -110,6 +93,36 @@ static bool holds_old_chunk(struct group *g, unsigned eighths)
     return g->host->wal != NULL && chunk != NULL &&
            log_chunk_age_bytes(chunk) >=
                wal_buffer_bytes_max(g->host->wal) / 8 * eighths;
+}
+
+/* Whether a flush is not worth its fixed cost yet, and nothing needs it. */
+static bool is_postponed(struct group *g)
+{
+    return g->flush.postponed_bytes > 0 &&
+           flush_pending_bytes(g) < g->flush.postponed_bytes &&
+           g->applied - g->settled < LIMIT_RAFT_ENTRIES / 2 &&
+           age_ms(g) < POSTPONED_MS && !g->flush.wanted && !catchup_ready(g) &&
+           g->host->life == HOST_RUNNING &&
+           !holds_old_chunk(g, BUFFER_EIGHTHS_NEARLY_DUE);
+}
+
+static void make_due(struct group *g)
+{
+    if (!g->flush.in_progress && g->life == GROUP_OPEN && !is_postponed(g)) {
+        group_list_add(g, LIST_DUE);
+    }
+}
+
+/* ---- due at once --------------------------------------------------------- */
+static uint64_t due_bytes(const struct raft_host *host)
+{
+    uint64_t n = host->lists[LIST_DIRTY].n + 1U, share = PENDING_BYTES / n;
+    if (share > PENDING_BYTES_LARGE && host->wal != NULL) {
+        uint64_t part = wal_buffer_bytes_max(host->wal) / PENDING_BUFFER_PART;
+        share = smaller(share, larger(part / n, PENDING_BYTES_LARGE));
+    }
+    return smaller(larger(share, PENDING_BYTES_MIN),
+                   host->options.settle_bytes);
 }
 
 /* Half of the erasure interval leaves the WAL time to erase the entries. */
@@ -156,10 +169,11 @@ void flush_due_soon(struct raft_host *host)
 }
 
 /* ---- due by age ---------------------------------------------------------- */
-static bool awaits_turn(const struct group *g, const struct raft_disk *disk)
+static bool awaits_turn(struct group *g, const struct raft_disk *disk)
 {
     return g->disk == disk && g->life == GROUP_OPEN && is_waiting(g) &&
-           !g->flush.in_progress && !group_is_listed(g, LIST_DUE);
+           !g->flush.in_progress && !group_is_listed(g, LIST_DUE) &&
+           !is_postponed(g);
 }
 
 static int oldest_first(const void *a, const void *b)
@@ -208,7 +222,7 @@ void flush_due_by_age(struct raft_host *host, const struct raft_disk *disk,
         return;
     }
     for (uint32_t i = 0; i < dirty->n; i++) {
-        const struct group *g = dirty->groups[i];
+        struct group *g = dirty->groups[i];
         n_active += g->disk == disk && is_waiting(g);
         if (awaits_turn(g, disk)) {
             oldest_ms = larger(oldest_ms, age_ms(g));
@@ -271,6 +285,11 @@ void group_flush_within(struct group *g, uint64_t ms)
     bool has_asked = g->flush.asked_index > g->settled;
     g->flush.asked_age_ms = has_asked ? smaller(ms, g->flush.asked_age_ms) : ms;
     g->flush.asked_index = group_last(g);
+}
+
+void group_postpone_flush(struct group *g, uint64_t bytes)
+{
+    g->flush.postponed_bytes = bytes;
 }
 
 void group_flush_resume(struct group *g)

@@ -22,6 +22,7 @@ struct group_flush {
     uint64_t asked_index, asked_age_ms;
     /* The unflushed entries up to this index are in tail chunks. */
     uint64_t tail_index;
+    uint64_t postponed_bytes; /* see group_postpone_flush */
     uint32_t item; /* the Raft group's position in the running round */
     bool in_progress;
     bool wanted; /* a flush is needed to free WAL space or memory */
