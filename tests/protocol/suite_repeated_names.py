@@ -20,7 +20,8 @@ ONE = {"name": "t", "partition_indexes": [0]}
 # API, version, values, and whether it is answered
 CASES = (
     ("list_offsets", 5, {"topics": [{"name": "t", "partitions": []}] * 200000}, True),
-    ("describe_transactions", 0, {"transactional_ids": ["x"] * 200000}, False),
+    ("describe_transactions", 0, {"transactional_ids": ["x"] * 200000}, True),
+    ("describe_transactions", 0, {"transactional_ids": ["large"] * 200000}, False),
     ("describe_producers", 0, {"topics": [ONE] * 50000}, True),
     ("metadata", 9, {"topics": [{"name": "t"}] * 10000}, False),
     (
@@ -37,7 +38,8 @@ CASES = (
         {"group_id": "g", "topics": [{"name": "t", "partition_indexes": [0] * 200000}]},
         False,
     ),
-    ("describe_groups", 5, {"groups": ["g"] * 300000}, False),
+    ("describe_groups", 5, {"groups": ["g"] * 300000}, True),
+    ("describe_groups", 5, {"groups": ["large"] * 300000}, False),
 )
 
 
@@ -93,6 +95,17 @@ class Repeats:
         ]
         topics = [{"name": "t", "partitions": offsets}]
         self.done("offset_commit", 5, {"group_id": "g", "topics": topics})
+        self.prepare_large()
+
+    def prepare_large(self):
+        """A transaction and a group, both named "large"."""
+        who = {"transactional_id": "large"}
+        given = self.ask("init_producer_id", 2, dict(who, transaction_timeout_ms=600000))
+        who.update({key: given[key] for key in ("producer_id", "producer_epoch")})
+        topics = [{"name": "t", "partitions": list(range(PARTITIONS))}]
+        self.done("add_partitions_to_txn", 4, {"transactions": [dict(who, topics=topics)]})
+        member = joining([{"name": "p", "metadata": b""}])
+        self.done("join_group", 3, dict(member, group_id="large", protocol_type="p" * 30000))
 
     def mib(self, field):
         with open("/proc/%d/status" % self.service.process.pid) as f:
