@@ -296,9 +296,13 @@ static void note_formed(struct metadata *m)
 
 static void postpone_snapshot(struct metadata *m)
 {
-    if (m->group != NULL) {
-        group_postpone_flush(m->group,
-                             snapshot_log_bytes_min(m->image, &m->snapshot));
+    uint64_t bytes = snapshot_log_bytes_min(m->image, &m->snapshot);
+    if (m->group == NULL) {
+        return;
+    }
+    group_postpone_flush(m->group, bytes);
+    if (bytes == 0) { /* it does not queue behind quiet partitions */
+        group_flush_within(m->group, 0);
     }
 }
 
