@@ -16,9 +16,8 @@
  * Batches are checked while later ones are received: each write is followed by
  * a piece of that, so little is left for the end, which holds up the settling
  * of all groups on the disk. Before the switch a worker walks the rest, and the
- * chain and positions of all that was received. Then files and the list of
- * segments are durable, and the host's checkpoint with the new blob is the
- * switch.
+ * chain and positions of all that was received. The host's flush round makes
+ * the last files durable, and its checkpoint with the new blob is the switch.
  *
  * Manifest, big-endian: u16 version 2, u16 zero, u32 size of the blob, the blob
  * of settling.c, i64 offset up to which it is compacted, u32 count, then per
@@ -316,5 +315,6 @@ const struct catchup_ops partition_catchup_ops = {
     .write_begin = transfer_write_begin,
     .write_end = transfer_write_end,
     .receive_finish = transfer_finish,
+    .receive_postponed = transfer_postponed,
     .receive_end = transfer_end,
 };

@@ -1,7 +1,12 @@
-/* Finishes a transfer. A worker verifies the remaining batches and the checksum
- * chain, and makes the files and the segment list durable. It also loads the
- * new state, so that the host's next checkpoint can switch the replica to it at
- * once. */
+/* Finishes a transfer, as a job of the host's flush round. A worker writes what
+ * is held in memory, and verifies the remaining batches and the checksum chain.
+ * It also loads the new state, so that the round's checkpoint can switch the
+ * replica to it at once.
+ *
+ * As in a flush, closed segments are durable before the segment list names
+ * them, and the round fsyncs the other files. A failed fsync leaves clean pages
+ * that are not on the disk. So the round is trusted only with what this job
+ * writes, and would write again. */
 #include "base/assert.h"
 #include "base/env/disk_space.h"
 #include "base/limits.h"
@@ -62,33 +67,111 @@ static enum err verify_chain(struct segment_view *v, struct walk *w)
     return status;
 }
 
-static enum err sync_view(struct segment_view *v)
+/* ---- durability ---------------------------------------------------------- */
+/* Opens a file that the round will fsync. Linux reports a failed write-back to
+ * the descriptors that were open at the time, so this precedes the writes. */
+static enum err open_for_round(struct partition_transfer *t, uint64_t number)
 {
-    enum err status = transfer_sync(v->log.file);
-    return status == ERR_OK ? transfer_sync(v->side.file) : status;
+    ASSERT(t->n_files < (int)(sizeof t->files / sizeof *t->files));
+    enum err status = transfer_open(t, number, &t->files[t->n_files]);
+    t->n_files += status == ERR_OK;
+    return status;
 }
 
-/* Creates the log file of a segment without batches, for which the transfer
- * received nothing. */
-static enum err ensure_log(const struct partition_transfer *t,
-                           const struct segment *segment)
+static enum err open_round_files(struct partition_transfer *t)
 {
-    char path[LIMIT_PATH];
-    struct env_file *file;
-    enum err status;
-    if (segment->bytes > 0) {
-        return ERR_OK;
+    uint64_t snapshot = transfer_file_number((int64_t)t->state.snapshot_index.v,
+                                             TRANSFER_SNAPSHOT);
+    uint64_t log = transfer_file_number(t->state.base.v, TRANSFER_LOG);
+    enum err status = ERR_OK;
+    if (t->n_segments > 0) {
+        status = open_for_round(
+            t, transfer_file_number(t->state.base.v, TRANSFER_SIDE));
     }
-    segment_file(path, t->partition->dir, segment, "log");
-    status =
-        env_file_open(t->partition->env, path,
-                      ENV_FILE_READ | ENV_FILE_WRITE | ENV_FILE_CREATE, &file);
+    /* A log without batches is only created. */
+    if (status == ERR_OK && t->n_segments > 0 &&
+        (t->state.position == 0 || transfer_part_numbered(t, log) != NULL)) {
+        status = open_for_round(t, log);
+    }
+    if (status == ERR_OK && transfer_part_numbered(t, snapshot) != NULL) {
+        status = open_for_round(t, snapshot);
+    }
+    return status;
+}
+
+void transfer_close_files(struct partition_transfer *t)
+{
+    while (t->n_files > 0) {
+        env_file_close(t->files[--t->n_files]);
+    }
+}
+
+static enum err sync_file(const struct partition_transfer *t, uint64_t number)
+{
+    struct env_file *file;
+    enum err status = transfer_open(t, number, &file);
     if (status == ERR_OK) {
+        status = transfer_sync(file);
         env_file_close(file);
     }
     return status;
 }
 
+/* Fsyncs the files whose ranges were written out of order, or for an earlier
+ * manifest. Creates the logs of closed segments without batches. */
+static enum err sync_received(const struct partition_transfer *t)
+{
+    enum err status = ERR_OK;
+    for (size_t i = 0; i < t->n_parts && status == ERR_OK; i++) {
+        if (!t->in_memory && !t->parts[i].synced) {
+            status = sync_file(t, t->parts[i].number);
+        }
+    }
+    for (size_t i = t->joint; i + 1 < t->n_segments && status == ERR_OK; i++) {
+        if (t->segments[i].bytes == 0) {
+            status = sync_file(
+                t, transfer_file_number(t->segments[i].base.v, TRANSFER_LOG));
+        }
+    }
+    return status;
+}
+
+static bool creates_files(const struct partition_transfer *t)
+{
+    bool creates = t->n_segments > 0 && t->state.position == 0;
+    for (size_t i = 0; i < t->n_parts; i++) {
+        creates = creates || t->parts[i].from == 0;
+    }
+    return creates;
+}
+
+/* After a shortage the job fsyncs its own files, because their descriptors may
+ * be the ones that the round lacked. */
+static enum err hand_to_round(struct partition_transfer *t,
+                              struct settle_job *job)
+{
+    enum err status = ERR_OK;
+    for (int i = 0; i < t->n_files && status == ERR_OK; i++) {
+        if (t->postponed) {
+            status = transfer_sync(t->files[i]);
+        } else {
+            job->files[job->n_files++] = t->files[i];
+        }
+    }
+    if (creates_files(t)) {
+        job->dirs[job->n_dirs++] = t->partition->dir;
+    }
+    return status;
+}
+
+void transfer_postponed(void *sm)
+{
+    struct partition_transfer *t = ((struct partition *)sm)->catchup.transfer;
+    t->postponed = true;
+    transfer_close_files(t);
+}
+
+/* ---- verification -------------------------------------------------------- */
 /* Saves the backup copy of the log's last partial block, which is not
  * maintained during a transfer. */
 static enum err save_tail(const struct partition_transfer *t,
@@ -105,17 +188,14 @@ static enum err save_tail(const struct partition_transfer *t,
                             : status;
 }
 
-/* Verifies and fsyncs one received segment. `w` holds the end of the previous
+/* Verifies one received segment. `w` holds the end of the previous
  * segment. */
 static enum err verify_segment(struct partition_transfer *t, size_t i,
                                struct walk *w)
 {
     struct segment_view v = transfer_view(t, &t->segments[i]);
     struct side_head head;
-    enum err status = ensure_log(t, &t->segments[i]);
-    if (status == ERR_OK) {
-        status = segment_view_open(&v, true);
-    }
+    enum err status = segment_view_open(&v, true);
     if (status == ERR_OK) {
         status = segment_read_head(&v, &head);
     }
@@ -139,9 +219,6 @@ static enum err verify_segment(struct partition_transfer *t, size_t i,
     }
     if (status == ERR_OK && i + 1 == t->n_segments) {
         status = save_tail(t, &v);
-    }
-    if (status == ERR_OK) {
-        status = sync_view(&v);
     }
     segment_view_close(&v);
     return status;
@@ -188,27 +265,17 @@ static enum err cut_before_joint(struct partition_transfer *t,
 static enum err verify_snapshot(const struct partition_transfer *t)
 {
     char path[LIMIT_PATH];
-    struct env_file *file;
     if (t->state.snapshot_index.v == 0) {
         return ERR_OK;
     }
     segment_path(path, t->partition->dir, (int64_t)t->state.snapshot_index.v,
                  "producers");
-    enum err status = snapshot_file_verify(t->partition->env, path);
-    if (status == ERR_OK) {
-        status = env_file_open(t->partition->env, path,
-                               ENV_FILE_READ | ENV_FILE_WRITE, &file);
-    }
-    if (status == ERR_OK) {
-        status = transfer_sync(file);
-        env_file_close(file);
-    }
-    return status;
+    return snapshot_file_verify(t->partition->env, path);
 }
 
-static enum err finish_run(struct settle_job *job)
+/* Verifies what was received, and then writes the segment list. */
+static enum err verify_and_load(struct partition_transfer *t)
 {
-    struct partition_transfer *t = job->arg;
     struct walk w = {0};
     enum err status = ERR_OK;
     size_t n = t->n_closed;
@@ -237,8 +304,7 @@ static enum err finish_run(struct settle_job *job)
         status = verify_snapshot(t);
     }
     if (status == ERR_OK && t->n_segments > 0) {
-        status = manifest_write(t->partition->env, t->partition->dir, t->closed,
-                                n, t->compacted, false);
+        status = manifest_update(t->partition->env, t->partition->dir, t->closed, n, t->compacted);
     }
     if (status == ERR_OK) {
         status = load_verified(t->loaded);
@@ -246,19 +312,27 @@ static enum err finish_run(struct settle_job *job)
     if (status == ERR_OK && w.dropped) {
         leftovers_keep(t->loaded); /* the leader lacks batches */
     }
-    if (status == ERR_NOT_FOUND) {
-        status = ERR_CORRUPT;
-    }
+    return status;
+}
+
+/* ---- the job ------------------------------------------------------------- */
+static enum err finish_run(struct settle_job *job)
+{
+    struct partition_transfer *t = job->arg;
     uint8_t blob[SETTLE_BLOB_MAX];
+    job->n_files = job->n_dirs = 0;
+    enum err status = open_round_files(t);
+    status = status == ERR_OK ? transfer_write_held(t) : status;
+    status = status == ERR_OK ? sync_received(t) : status;
+    status = status == ERR_OK ? verify_and_load(t) : status;
+    status = status == ERR_OK ? hand_to_round(t, job) : status;
+    if (status != ERR_OK || t->postponed) {
+        transfer_close_files(t);
+    }
     uint32_t size =
         settled_encode(&t->state, t->log_start, &t->epochs, &t->tier, blob);
     settle_job_set_blob(job, blob, size);
-    job->n_files = job->n_dirs = 0;
-    if (t->n_segments > 0 || t->state.snapshot_index.v != 0) {
-        /* Fsync the directory too, which may be new. */
-        job->dirs[job->n_dirs++] = t->partition->dir;
-    }
-    return status;
+    return status == ERR_NOT_FOUND ? ERR_CORRUPT : status;
 }
 
 void transfer_finish(void *sm, struct settle_job *job)
@@ -267,6 +341,7 @@ void transfer_finish(void *sm, struct settle_job *job)
     struct partition_transfer *t = p->catchup.transfer;
     size_t n = partition_segment_count(p);
     ASSERT(t != NULL && t->at == t->n_parts); /* every part was requested */
+    ASSERT(t->n_files == 0);
     mem_free(t->closed);
     t->closed = mem_zalloc((n + t->n_segments + 1) * sizeof *t->closed);
     t->n_closed = 0;
@@ -292,6 +367,9 @@ void transfer_finish(void *sm, struct settle_job *job)
     t->loaded = load_copy_new(p);
     load_copy_set_state(t->loaded, &t->state, t->log_start, &t->tier);
     job->upto = t->state.index;
+    if (t->in_memory && t->n_parts > 0 && !p->flush.dir_made) {
+        job->new_dir = p->dir;
+    }
     job->run = finish_run;
     job->arg = t;
 }

@@ -28,6 +28,8 @@ struct transfer_part {
     /* Log files only: batches are verified up to this byte position and this
      * segment index slot. */
     uint64_t checked, checked_slot;
+    uint8_t *held; /* its bytes, if the transfer is `in_memory` */
+    bool synced;   /* all its bytes are written and fsynced */
 };
 
 /* The most ranges that are tracked as written out of order. Only a few requests
@@ -55,6 +57,8 @@ struct partition_transfer {
     size_t n_parts, at; /* at: the part being requested */
     struct catchup_range late[LATE_MAX];
     size_t n_late;
+    /* The transfer is small, so the flush round writes it, as it does a flush. */
+    bool in_memory;
     bool checking; /* a write in flight is also verifying batches */
     /* Base offset of the segment that failed verification, or that does not
      * join the local log; -1 if none. */
@@ -65,6 +69,11 @@ struct partition_transfer {
     size_t n_closed;
     struct partition *loaded; /* a copy with the new state (load/load.h) */
     bool cut;                 /* the last local segment must be truncated */
+    /* Open until the round has fsynced them: the active segment's index and
+     * log, and the snapshot. */
+    struct env_file *files[3];
+    int n_files;
+    bool postponed; /* a round has failed for lack of descriptors or space */
 };
 
 /* catchup.c */
@@ -96,6 +105,13 @@ uint64_t transfer_frees(const void *sm);
 uint64_t transfer_replaces(const void *sm);
 enum err transfer_write_begin(void *sm, struct catchup_job *job);
 void transfer_write_end(void *sm, struct catchup_job *job);
+/* On a worker: writes the parts that are held in memory. Only those of closed
+ * segments are fsynced. */
+enum err transfer_write_held(struct partition_transfer *t);
+/* On a worker: opens a file of the transfer, by its number. Creates it, and the
+ * replica's directory, if they are missing. */
+enum err transfer_open(const struct partition_transfer *t, uint64_t number,
+                       struct env_file **out);
 /* Returns a segment view for a worker. The view opens its own files, because
  * the file cache belongs to the shard's thread. */
 struct segment_view transfer_view(const struct partition_transfer *t,
@@ -106,6 +122,8 @@ enum err transfer_sync(struct env_file *file);
 
 /* catchup_finish.c */
 void transfer_finish(void *sm, struct settle_job *job);
+void transfer_postponed(void *sm);
+void transfer_close_files(struct partition_transfer *t);
 bool transfer_corruption(const void *sm, uint64_t *file);
 void transfer_end(void *sm, bool switched);
 

@@ -3,6 +3,7 @@
  * new manifest keeps what was received for the previous one. */
 #include "base/assert.h"
 #include "base/codec/be.h"
+#include "base/env/disk_space.h"
 #include "base/limits.h"
 #include "base/mem.h"
 #include "partition/repair/catchup_internal.h"
@@ -16,7 +17,11 @@ void transfer_free(struct partition_transfer *t)
         tier_list_free(&t->tier);
         mem_free(t->segments);
         mem_free(t->here);
+        for (size_t i = 0; i < t->n_parts; i++) {
+            mem_free(t->parts[i].held);
+        }
         mem_free(t->parts);
+        transfer_close_files(t);
         mem_free(t->closed);
         load_copy_free(t->loaded);
         mem_free(t);
@@ -193,7 +198,7 @@ static void add_part(struct partition_transfer *t, uint64_t number,
 {
     if (from < size) {
         t->parts[t->n_parts++] =
-            (struct transfer_part){number, from, size, from, from, from, slot};
+            (struct transfer_part){.number = number, .from = from, .size = size, .asked = from, .done = from, .checked = from, .checked_slot = slot};
     }
 }
 
@@ -367,6 +372,18 @@ void transfer_discard(const struct partition_transfer *t)
     delete_outdated(&(struct partition_transfer){.partition = t->partition}, t);
 }
 
+/* On a low disk the bytes are written as they arrive, because the host cancels
+ * a transfer that is stuck there, but not one that waits for a round. */
+static bool may_stay_in_memory(const struct partition_transfer *t)
+{
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < t->n_parts && bytes <= CATCHUP_SMALL_BYTES; i++) {
+        bytes += t->parts[i].size - t->parts[i].from;
+    }
+    return bytes <= CATCHUP_SMALL_BYTES &&
+           !disk_space_runs_low(partition_disk_space(t->partition));
+}
+
 enum err transfer_begin(void *sm, log_index index, raft_term_t term,
                         const uint8_t *manifest, size_t size)
 {
@@ -388,11 +405,13 @@ enum err transfer_begin(void *sm, log_index index, raft_term_t term,
         return ERR_CORRUPT;
     }
     plan_parts(t);
-    if (p->catchup.transfer != NULL) {
+    if (p->catchup.transfer == NULL) {
+        t->in_memory = may_stay_in_memory(t);
+    } else if (!p->catchup.transfer->in_memory) {
         reuse_received(t, p->catchup.transfer);
         delete_outdated(t, p->catchup.transfer);
-        transfer_free(p->catchup.transfer);
     }
+    transfer_free(p->catchup.transfer);
     p->catchup.transfer = t;
     files_set_held(p, JOB_RECEIVE, true);
     bypass_invalidate(p);

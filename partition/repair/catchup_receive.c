@@ -1,6 +1,7 @@
 /* Receives a transfer: hands out the ranges to request, and writes them on
  * workers. Each write also verifies some of the batches received before it,
- * so that little is left to verify at the end. */
+ * so that little is left to verify at the end. A small transfer stays in memory
+ * until its flush round. */
 #include "base/assert.h"
 #include "base/env/stored_file.h"
 #include "base/limits.h"
@@ -114,6 +115,7 @@ struct transfer_write {
     struct partition *partition;
     char path[LIMIT_PATH];
     bool syncs;
+    bool completes; /* the part is then written without a hole */
     bool ends_snapshot;
     /* The verified range to evict from the page cache, so that it does not
      * displace what consumers read. */
@@ -202,19 +204,47 @@ static enum err write_range(struct env_file *file,
     return status;
 }
 
+static enum err open_or_create(const struct partition *p, const char *path,
+                               struct env_file **out)
+{
+    int flags = ENV_FILE_READ | ENV_FILE_WRITE | ENV_FILE_CREATE;
+    enum err status = env_file_open(p->env, path, flags, out);
+    if (status == ERR_NOT_FOUND) {
+        status = replica_dir_make(p);
+        if (status == ERR_OK) {
+            status = env_file_open(p->env, path, flags, out);
+        }
+    }
+    return status;
+}
+
+static void file_path(const struct partition_transfer *t, uint64_t number,
+                      char *path)
+{
+    const char *suffix = transfer_suffix((enum transfer_file)(number & 3));
+    const struct segment *s =
+        transfer_part_segment(t, &(struct transfer_part){.number = number});
+    if (s != NULL) {
+        segment_file(path, t->partition->dir, s, suffix);
+    } else {
+        ASSERT((number & 3) == TRANSFER_SNAPSHOT);
+        segment_path(path, t->partition->dir, (int64_t)(number >> 2), suffix);
+    }
+}
+
+enum err transfer_open(const struct partition_transfer *t, uint64_t number,
+                       struct env_file **out)
+{
+    char path[LIMIT_PATH];
+    file_path(t, number, path);
+    return open_or_create(t->partition, path, out);
+}
+
 static enum err transfer_write_run(struct catchup_job *job)
 {
     struct transfer_write *w = job->arg;
-    struct env *env = w->partition->env;
-    int flags = ENV_FILE_READ | ENV_FILE_WRITE | ENV_FILE_CREATE;
     struct env_file *file;
-    enum err status = env_file_open(env, w->path, flags, &file);
-    if (status == ERR_NOT_FOUND) {
-        status = replica_dir_make(w->partition);
-        if (status == ERR_OK) {
-            status = env_file_open(env, w->path, flags, &file);
-        }
-    }
+    enum err status = open_or_create(w->partition, w->path, &file);
     if (status == ERR_OK) {
         status = write_range(file, job);
         /* A snapshot is verified as a whole file, and clearing its last block
@@ -233,32 +263,71 @@ static enum err transfer_write_run(struct catchup_job *job)
     return status == ERR_OK && w->checked > 0 ? verify_run(w) : status;
 }
 
+static void write_init(struct transfer_write *w,
+                       const struct partition_transfer *t,
+                       const struct transfer_part *part,
+                       const struct catchup_range *range)
+{
+    uint64_t at = range->offset, end = at + range->size;
+    *w = (struct transfer_write){
+        .partition = t->partition,
+        .cold_from = part->from,
+        .cold_bytes = part->checked - part->from,
+        .completes = end == part->size && at == part->done,
+        .ends_snapshot =
+            (part->number & 3) == TRANSFER_SNAPSHOT && end == part->size,
+        .syncs = end == part->size || end / SYNC_BYTES != at / SYNC_BYTES};
+    file_path(t, part->number, w->path);
+}
+
+_Static_assert(CATCHUP_SMALL_BYTES <= CATCHUP_RANGE_MAX - ENV_BLOCK_SIZE,
+               "each part of a small transfer is one range");
+
+static void hold(struct transfer_part *part, struct catchup_job *job)
+{
+    ASSERT(part->held == NULL && job->range.offset == part->from &&
+           job->range.size == part->size - part->from);
+    part->held = memcpy(mem_alloc(job->range.size), job->data, job->range.size);
+    part->done = part->size;
+    job->run = NULL;
+}
+
+enum err transfer_write_held(struct partition_transfer *t)
+{
+    enum err status = ERR_OK;
+    for (size_t i = 0; t->in_memory && i < t->n_parts && status == ERR_OK; i++) {
+        struct transfer_part *part = &t->parts[i];
+        const struct segment *s = transfer_part_segment(t, part);
+        struct transfer_write w;
+        struct catchup_job job = {
+            .range = {part->number, part->from,
+                      (uint32_t)(part->size - part->from)},
+            .data = part->held,
+            .arg = &w};
+        ASSERT(part->held != NULL);
+        write_init(&w, t, part, &job.range);
+        w.syncs = s != NULL && s != &t->segments[t->n_segments - 1];
+        status = transfer_write_run(&job);
+        part->synced = w.syncs && status == ERR_OK;
+    }
+    return status;
+}
+
 enum err transfer_write_begin(void *sm, struct catchup_job *job)
 {
     struct partition *p = sm;
-    struct transfer_write *w = mem_zalloc(sizeof *w);
-    const struct transfer_part *part =
-        transfer_part_numbered(p->catchup.transfer, job->range.file);
-    uint64_t at = job->range.offset, end = at + job->range.size;
+    struct partition_transfer *t = p->catchup.transfer;
+    struct transfer_part *part = transfer_part_numbered(t, job->range.file);
     if (part == NULL) {
-        mem_free(w);
         return ERR_NOT_FOUND;
     }
-    const struct segment *s = transfer_part_segment(p->catchup.transfer, part);
-    w->partition = p;
-    w->cold_from = part->from;
-    w->cold_bytes = part->checked - part->from;
-    w->ends_snapshot = s == NULL && end == part->size;
-    w->syncs = end == part->size || end / SYNC_BYTES != at / SYNC_BYTES;
-    if (s != NULL) {
-        segment_file(
-            w->path, p->dir, s,
-            transfer_suffix((enum transfer_file)(job->range.file & 3)));
-    } else {
-        segment_path(w->path, p->dir, (int64_t)(job->range.file >> 2),
-                     transfer_suffix(TRANSFER_SNAPSHOT));
+    if (t->in_memory) {
+        hold(part, job);
+        return ERR_OK;
     }
-    verify_begin(p->catchup.transfer, w);
+    struct transfer_write *w = mem_alloc(sizeof *w);
+    write_init(w, t, part, &job->range);
+    verify_begin(t, w);
     partition_ref(p);
     job->run = transfer_write_run;
     job->arg = w;
@@ -282,10 +351,11 @@ static void part_reach(struct partition_transfer *t, struct transfer_part *part)
 }
 
 static void range_written(struct partition_transfer *t,
-                          const struct catchup_range *range)
+                          const struct catchup_range *range, bool completes)
 {
     struct transfer_part *part = transfer_part_numbered(t, range->file);
     if (part != NULL) {
+        part->synced = completes;
         if (t->n_late < LATE_MAX) {
             t->late[t->n_late++] = *range;
         }
@@ -299,7 +369,7 @@ void transfer_write_end(void *sm, struct catchup_job *job)
     struct partition *p = w->partition;
     (void)sm;
     if (job->status == ERR_OK && p->catchup.transfer != NULL) {
-        range_written(p->catchup.transfer, &job->range);
+        range_written(p->catchup.transfer, &job->range, w->completes);
     }
     if (w->checked > 0 && p->catchup.transfer != NULL) {
         verify_end(p->catchup.transfer, w, job->status);

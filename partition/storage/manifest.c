@@ -52,12 +52,16 @@ static uint32_t seconds_of(int64_t ms)
     return s < 0 ? 0 : s > UINT32_MAX ? UINT32_MAX : (uint32_t)s;
 }
 
-enum err manifest_write(struct env *env, const char *dir,
-                        const struct segment *segments, size_t n,
-                        kafka_offset compacted, bool frames_good)
+static size_t manifest_size(size_t n)
 {
-    char path[LIMIT_PATH];
-    size_t size = MANIFEST_HEAD + n * MANIFEST_SEGMENT + MANIFEST_OWNER + 4;
+    return MANIFEST_HEAD + n * MANIFEST_SEGMENT + MANIFEST_OWNER + 4;
+}
+
+static uint8_t *manifest_encode(const char *dir, const struct segment *segments,
+                                size_t n, kafka_offset compacted,
+                                bool frames_good)
+{
+    size_t size = manifest_size(n);
     uint8_t *bytes = mem_zalloc(size), *to = bytes + MANIFEST_HEAD;
     put_u16(bytes, MANIFEST_VERSION);
     put_u16(bytes + 2, frames_good ? 1 : 0);
@@ -76,8 +80,17 @@ enum err manifest_write(struct env *env, const char *dir,
     }
     put_u32(to, owner_of(dir));
     put_u32(to + MANIFEST_OWNER, crc32c(0, bytes, size - 4));
+    return bytes;
+}
+
+enum err manifest_write(struct env *env, const char *dir,
+                        const struct segment *segments, size_t n,
+                        kafka_offset compacted, bool frames_good)
+{
+    char path[LIMIT_PATH];
+    uint8_t *bytes = manifest_encode(dir, segments, n, compacted, frames_good);
     manifest_path(path, dir);
-    enum err status = env_file_write_whole(env, path, bytes, size);
+    enum err status = env_file_write_whole(env, path, bytes, manifest_size(n));
     mem_free(bytes);
     return status;
 }
@@ -339,6 +352,28 @@ static enum err read_manifest(struct env *env, const char *dir, void **bytes,
     char path[LIMIT_PATH];
     manifest_path(path, dir);
     return stored_file_read_whole(env, path, LIMIT_MANIFEST_BYTES, bytes, size);
+}
+
+enum err manifest_update(struct env *env, const char *dir,
+                         const struct segment *segments, size_t n,
+                         kafka_offset compacted)
+{
+    void *stored;
+    size_t size;
+    enum err status = read_manifest(env, dir, &stored, &size);
+    /* A log with a single segment needs no list. */
+    bool same = status == ERR_NOT_FOUND && n == 0 && compacted.v == 0;
+    if (status == ERR_OK && size == manifest_size(n)) {
+        uint8_t *bytes = manifest_encode(dir, segments, n, compacted,
+                                         list_frames_good(stored));
+        same = memcmp(bytes, stored, size) == 0;
+        mem_free(bytes);
+    }
+    if (status == ERR_OK) {
+        mem_free(stored);
+    }
+    return same ? ERR_OK
+                : manifest_write(env, dir, segments, n, compacted, false);
 }
 
 enum err manifest_read(struct env *env, const char *dir, struct segment **out,

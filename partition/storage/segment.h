@@ -268,6 +268,10 @@ void segment_view_close(struct segment_view *v);
 MUST_USE enum err manifest_write(struct env *env, const char *dir,
                                  const struct segment *segments, size_t n,
                                  kafka_offset compacted, bool frames_good);
+/* The same without `frames_good`, unless the file has this list already. */
+MUST_USE enum err manifest_update(struct env *env, const char *dir,
+                                  const struct segment *segments, size_t n,
+                                  kafka_offset compacted);
 /* The closed segments from `start` up to `active`, from the file, or if that is
  * missing, damaged, foreign or does not fit, from the side files themselves
  * (`compacted` is 0 then, and the frames are to be looked at). mem_free(*out).

@@ -341,15 +341,11 @@ static void fetch_run(struct env_work *work)
     f->job.status = f->job.run(&f->job);
 }
 
-static void fetch_written(struct env_work *work)
+static void fetch_stored(struct fetch *f, enum err status)
 {
-    struct fetch *f = work->arg;
     struct transfer *t = f->t;
     struct group *g = t->g;
-    enum err status = f->job.status;
 
-    ops_of(t)->write_end(g->sm, &f->job);
-    g->catchup.jobs--;
     if (err_is_shortage(status) && t->state != T_END) {
         fetch_again(f, true);
         return;
@@ -369,6 +365,17 @@ static void fetch_written(struct env_work *work)
     transfer_step(t);
 }
 
+static void fetch_written(struct env_work *work)
+{
+    struct fetch *f = work->arg;
+    struct group *g = f->t->g;
+    enum err status = f->job.status;
+
+    ops_of(f->t)->write_end(g->sm, &f->job);
+    g->catchup.jobs--;
+    fetch_stored(f, status);
+}
+
 static void fetch_write(struct fetch *f)
 {
     struct transfer *t = f->t;
@@ -381,6 +388,11 @@ static void fetch_write(struct fetch *f)
     if (e != ERR_OK) {
         fetch_finish(f);
         transfer_end(t, err_text(e));
+        return;
+    }
+    if (f->job.run == NULL) {
+        ASSERT(f->state == F_CALLING); /* only a write is repeated */
+        fetch_stored(f, ERR_OK);
         return;
     }
     f->state = F_WRITING;
@@ -943,10 +955,15 @@ void catchup_settle_state(const struct group *g, uint64_t *term,
 
 void catchup_settle_failed(struct group *g, struct settle_job *job)
 {
-    if (err_is_shortage(job->status) && g->life == GROUP_OPEN)
-        g->catchup.transfer->again_ms = group_now(g) + 10 * AGAIN_MS;
-    else
-        transfer_end(g->catchup.transfer, err_text(job->status));
+    struct transfer *t = g->catchup.transfer;
+
+    if (!err_is_shortage(job->status) || g->life != GROUP_OPEN) {
+        transfer_end(t, err_text(job->status));
+        return;
+    }
+    t->again_ms = group_now(g) + 10 * AGAIN_MS;
+    if (ops_of(t)->receive_postponed != NULL)
+        ops_of(t)->receive_postponed(g->sm);
 }
 
 static void restore_received(struct group *g)

@@ -40,6 +40,10 @@
 #define CATCHUP_MANIFEST_MAX (1u << 20)
 /* Bytes of one range: one message on the bulk lane. */
 #define CATCHUP_RANGE_MAX (1u << 20)
+/* If the first manifest needs at most this many bytes, the state machine may
+ * keep them in memory until receive_finish. LIMIT_CATCHUP_TRANSFER_BYTES bounds
+ * their sum. */
+#define CATCHUP_SMALL_BYTES (128u << 10)
 
 /* Reads of these file numbers are a query and a request to the state machine.
  * They take no lease. */
@@ -128,7 +132,7 @@ struct catchup_ops {
     uint64_t (*receive_frees)(const void *sm);
     uint64_t (*receive_replaces)(const void *sm);
     /* The bytes of a range are here: prepares writing them (sets run and arg).
-     */
+     * With `run` NULL it has taken them, and write_end is not called. */
     enum err (*write_begin)(void *sm, struct catchup_job *job);
     /* After run; sm NULL when the group was closed meanwhile. Frees job->arg.
      * Status a shortage: the host gives the same range to write_begin again
@@ -143,6 +147,10 @@ struct catchup_ops {
      * goes back to them. job->upto is set to the manifest's index. After
      * a shortage it is called again. */
     void (*receive_finish)(void *sm, struct settle_job *job);
+    /* The round has failed for a shortage, and receive_finish will be called
+     * again. The failed step may have been the fsync of the job's files, so the
+     * next job must repeat every write that relied on it. May be NULL. */
+    void (*receive_postponed)(void *sm);
     /* Before a transfer is given up: true if that is for damage in this file.
      * May be NULL. */
     bool (*receive_damage)(const void *sm, uint64_t *file);
