@@ -55,14 +55,12 @@
 #define LIMIT_PEER_HANDSHAKES 512
 /* Pending requests per connection. Any more get ERR_BUSY at once. */
 #define LIMIT_RPC_PENDING 1024
-/* Raft groups per shard that receive a transfer at once. Many small ones finish
- * quickly, and are flushed in one round. */
-#define LIMIT_CATCHUP_TRANSFERS 64
-/* Ranges of 1 MiB that a shard has in flight for incoming transfers (FETCHES),
- * and reads at once for outgoing transfers (READS). Both limits bound
- * memory. */
-#define LIMIT_CATCHUP_FETCHES 16
-#define LIMIT_CATCHUP_READS 32
+/* The bytes of state transfers that a shard has in memory: of the small
+ * transfers that wait for their flush round, of the ranges that it has
+ * requested, and of the ranges that it reads for other brokers. */
+#define LIMIT_CATCHUP_TRANSFER_BYTES (8u << 20)
+#define LIMIT_CATCHUP_FETCH_BYTES (16u << 20)
+#define LIMIT_CATCHUP_READ_BYTES (24u << 20)
 /* One request's share of an event loop iteration: steps of work (one partition
  * each, a few microseconds) and response structs encoded. That takes 1 to 3 ms,
  * so 100,000 partitions need 100 iterations. */

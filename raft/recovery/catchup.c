@@ -1,5 +1,5 @@
 /* The follower's side of catch-up: one transfer for each group that is behind,
- * a few of them at a time.
+ * as many at a time as their bytes allow. The other offers wait in a queue.
  *
  *   ASK      the manifest is asked for
  *   FETCH    ranges are called for and written
@@ -29,7 +29,6 @@
 #define ASK_TIMEOUT_MS 5000
 #define ROUNDS_MAX 8 /* manifests of one transfer before it switches anyway */
 #define FETCHES 4    /* ranges of one transfer under way, at most */
-#define FETCHES_URGENT 2   /* of a shard's are for urgent transfers only */
 #define RECOVERING_MS 3000 /* after a voter's last write */
 /* A transfer may copy this many times as fast as the leader's log grows. */
 #define GROWTH_FACTOR 2
@@ -38,6 +37,20 @@
  * end. While it is this far behind that, it does not wait for the devices'
  * schedulers. */
 #define DEFICIT_MAX ((uint64_t)16 << 20)
+
+/* A transfer counts against LIMIT_CATCHUP_TRANSFER_BYTES with its size, within
+ * these bounds, and with the maximum until its size is known. The minimum
+ * bounds the files that a flush round keeps open. */
+#define COST_MIN (CATCHUP_SMALL_BYTES / 4)
+#define COST_MAX CATCHUP_SMALL_BYTES
+
+struct queued_offer {
+    struct queued_offer *prev, *next;
+    struct group *g;
+    enum transfer_class queue;
+    struct message message; /* the newest */
+    uint64_t offered_ms;
+};
 
 enum transfer_state { T_ASK, T_FETCH, T_CONFIRM, T_READY, T_END };
 
@@ -59,7 +72,9 @@ struct fetch {
 struct transfer {
     struct transfer *prev, *next;
     struct group *g;
-    bool told; /* that it has begun */
+    uint32_t cost; /* see COST_MIN */
+    bool started;  /* it has reached T_FETCH */
+    bool told;     /* its start was logged */
     enum transfer_state state;
     node_id from;          /* the leader that offers */
     node_id manifest_from; /* who made the manifest */
@@ -80,6 +95,8 @@ struct transfer {
 
 static void transfer_step(struct transfer *t);
 static void yield_to_smaller(const struct transfer *t);
+static void resume_fetches(struct raft_host *host);
+static void begin_queued(struct raft_host *host);
 
 static const struct catchup_ops *ops_of(const struct transfer *t)
 {
@@ -107,8 +124,11 @@ static bool is_working(const struct transfer *t)
 
 static void fetch_finish(struct fetch *f)
 {
-    ASSERT(f->state != F_IDLE && f->t->g->host->catchup.n_fetching > 0);
-    f->t->g->host->catchup.n_fetching--;
+    struct host_catchup *c = &f->t->g->host->catchup;
+    uint32_t cost = catchup_range_cost(&f->job.range);
+
+    ASSERT(f->state != F_IDLE && c->fetch_bytes >= cost);
+    c->fetch_bytes -= cost;
     mem_free(f->job.data);
     f->job.data = NULL;
     f->state = F_IDLE;
@@ -133,6 +153,26 @@ static void transfer_cancel(struct transfer *t)
     }
 }
 
+static void set_cost(struct transfer *t, uint32_t cost)
+{
+    struct host_catchup *c = &t->g->host->catchup;
+
+    ASSERT(c->transfer_bytes >= t->cost);
+    c->transfer_bytes = c->transfer_bytes - t->cost + cost;
+    t->cost = cost;
+}
+
+static void offer_drop(struct group *g)
+{
+    struct queued_offer *offer = g->catchup.offer;
+
+    if (offer == NULL)
+        return;
+    DL_DELETE(g->host->catchup.offers[offer->queue], offer);
+    g->catchup.offer = NULL;
+    mem_free(offer);
+}
+
 static void transfer_free(struct transfer *t)
 {
     struct raft_host *host = t->g->host;
@@ -140,6 +180,7 @@ static void transfer_free(struct transfer *t)
     ASSERT(!t->asking && !is_working(t) && t->g->catchup.transfer == t);
     DL_DELETE(host->catchup.receiving, t);
     host->catchup.n_receiving--;
+    set_cost(t, 0);
     t->g->catchup.transfer = NULL;
     disk_disposable_deleted(&t->replaced);
     mem_free(t->config.data);
@@ -165,7 +206,7 @@ static void transfer_end(struct transfer *t, const char *why)
 {
     struct group *g = t->g;
 
-    if (t->state != T_END && t->told)
+    if (t->state != T_END && t->started)
         transfer_say(t, "cancelled", why);
     t->state = T_END;
     transfer_cancel(t);
@@ -186,6 +227,7 @@ void catchup_group_closing(struct group *g)
     struct transfer *t = g->catchup.transfer;
 
     disk_wait_set(&g->catchup.space_wait, NULL, 0);
+    offer_drop(g);
     if (t == NULL)
         return;
     transfer_end(t, "the replica was closed");
@@ -272,13 +314,14 @@ static bool may_fetch(const struct group *g)
     const struct host_catchup *c = &g->host->catchup;
     struct move_limits *limits = g->host->options.move_limits;
     uint64_t now = env_now_ms(g->host->env);
-    uint32_t most = LIMIT_CATCHUP_FETCHES - FETCHES_URGENT;
+    uint32_t most = LIMIT_CATCHUP_FETCH_BYTES - CATCHUP_URGENT_BYTES;
+    uint32_t bytes = c->fetch_bytes + CATCHUP_RANGE_MAX;
 
     if (is_urgent(g))
-        return c->n_fetching < LIMIT_CATCHUP_FETCHES;
+        return bytes <= LIMIT_CATCHUP_FETCH_BYTES;
     if (!is_newcomer(g))
-        return c->n_fetching < most;
-    if (c->n_fetching >= most - FETCHES) /* these are for recovering voters */
+        return bytes <= most;
+    if (bytes > most - FETCHES * CATCHUP_RANGE_MAX) /* for recovering voters */
         return false;
     if (limits == NULL)
         return true;
@@ -345,6 +388,7 @@ static void fetch_stored(struct fetch *f, enum err status)
 {
     struct transfer *t = f->t;
     struct group *g = t->g;
+    struct raft_host *host = g->host;
 
     if (err_is_shortage(status) && t->state != T_END) {
         fetch_again(f, true);
@@ -353,7 +397,6 @@ static void fetch_stored(struct fetch *f, enum err status)
     fetch_finish(f);
     if (status != ERR_OK || t->state == T_END) {
         bool closing = g->life == GROUP_CLOSING;
-        struct raft_host *host = g->host;
 
         transfer_end(t, err_text(status));
         if (closing)
@@ -363,6 +406,7 @@ static void fetch_stored(struct fetch *f, enum err status)
     note_progress(t);
     yield_to_smaller(t);
     transfer_step(t);
+    resume_fetches(host);
 }
 
 static void fetch_written(struct env_work *work)
@@ -484,7 +528,7 @@ static bool fetch_more(struct transfer *t)
         if (f->state == F_IDLE && !t->given_out && may_fetch(t->g)) {
             if (ops_of(t)->receive_next(t->g->sm, &f->job.range)) {
                 ASSERT(is_range_sane(&f->job.range));
-                t->g->host->catchup.n_fetching++;
+                t->g->host->catchup.fetch_bytes += catchup_range_cost(&f->job.range);
                 f->scheduled = !is_urgent(t->g) && t->deficit < DEFICIT_MAX;
                 charge_range(t->g, f->job.range.size);
                 fetch_call(f);
@@ -638,6 +682,26 @@ static void reserve_space(struct transfer *t)
                             ops_of(t)->receive_replaces(g->sm));
 }
 
+/* The start of a small transfer is not logged: there may be thousands, and the
+ * state machine logs their end. */
+static void note_size(struct transfer *t)
+{
+    uint64_t left, all;
+
+    group_catchup_progress(t->g, &left, &all);
+    if (!t->started)
+        set_cost(t, all < COST_MIN   ? COST_MIN
+                    : all < COST_MAX ? (uint32_t)all
+                                     : COST_MAX);
+    t->started = true;
+    if (t->told || (all <= CATCHUP_SMALL_BYTES && !is_urgent(t->g)))
+        return;
+    t->told = true;
+    transfer_say(t, "started",
+                 "the replica needs entries that the leader no longer has "
+                 "in memory");
+}
+
 static void manifest_arrived(struct transfer *t, const uint8_t *body,
                              size_t size)
 {
@@ -677,12 +741,9 @@ static void manifest_arrived(struct transfer *t, const uint8_t *body,
         return;
     }
     reserve_space(t);
-    if (!t->told)
-        transfer_say(t, "started",
-                     "the replica needs entries that the leader no longer has "
-                     "in memory");
-    t->told = true;
+    note_size(t);
     transfer_step(t);
+    begin_queued(g->host);
 }
 
 static void ask_answered(struct rpc_call *call, enum err status,
@@ -762,6 +823,11 @@ static void transfer_step(struct transfer *t)
         transfer_ask(t);
 }
 
+static bool waits_to_fetch(const struct transfer *t)
+{
+    return t->state == T_FETCH && !t->given_out && is_idle(t);
+}
+
 /* Offers the fetch that `t` has finished to the waiting transfer with the least
  * to copy. Otherwise large transfers would keep all fetches until they end. */
 static void yield_to_smaller(const struct transfer *t)
@@ -771,8 +837,7 @@ static void yield_to_smaller(const struct transfer *t)
 
     DL_FOREACH(t->g->host->catchup.receiving, other)
     {
-        if (other != t && other->state == T_FETCH && !other->given_out &&
-            is_idle(other) && bytes_left(other) < least &&
+        if (other != t && waits_to_fetch(other) && bytes_left(other) < least &&
             may_fetch(other->g)) {
             smallest = other;
             least = bytes_left(other);
@@ -780,6 +845,18 @@ static void yield_to_smaller(const struct transfer *t)
     }
     if (smallest != NULL)
         transfer_step(smallest);
+}
+
+/* One large range makes room for several small ones. */
+static void resume_fetches(struct raft_host *host)
+{
+    struct transfer *t, *next;
+
+    DL_FOREACH_SAFE(host->catchup.receiving, t, next)
+    {
+        if (waits_to_fetch(t) && may_fetch(t->g))
+            transfer_step(t);
+    }
 }
 
 /* Whether the transfer waits for the local disk, and not for its leader. */
@@ -844,11 +921,14 @@ void catchup_tick(struct raft_host *host)
             transfer_step(t); /* which may end it */
         settle_check(g);
     }
+    begin_queued(host);
     if (now < host->catchup.offer_ms)
         return;
     host->catchup.offer_ms = now + OFFER_MS;
     catchup_serve_tick(host);
 }
+
+/* ---- offers -------------------------------------------------------------- */
 
 static void transfer_begin(struct group *g, node_id from)
 {
@@ -867,45 +947,95 @@ static void transfer_begin(struct group *g, node_id from)
     else /* served first at each tick */
         DL_PREPEND(host->catchup.receiving, t);
     host->catchup.n_receiving++;
+    set_cost(t, COST_MAX);
     transfer_step(t);
+}
+
+static enum transfer_class class_of(const struct group *g)
+{
+    if (is_newcomer(g))
+        return TRANSFER_OF_NEWCOMER;
+    if (!is_urgent(g))
+        return TRANSFER_OF_VOTER;
+    return partition_id_equal(&g->creation.id, &GROUP_METADATA)
+               ? TRANSFER_OF_METADATA
+               : TRANSFER_URGENT;
 }
 
 /* Newcomers may be held back for as long as the operator likes: they leave room
  * for voters, these for what is urgent, and that for the metadata. */
-static bool has_room_for(const struct group *g)
+static bool has_room_for(const struct raft_host *host, enum transfer_class c)
 {
-    uint32_t most = LIMIT_CATCHUP_TRANSFERS;
+    static const uint32_t reserved[TRANSFER_CLASSES] = {
+        [TRANSFER_URGENT] = COST_MAX,
+        [TRANSFER_OF_VOTER] = LIMIT_CATCHUP_TRANSFER_BYTES / 8,
+        [TRANSFER_OF_NEWCOMER] = LIMIT_CATCHUP_TRANSFER_BYTES / 4};
 
-    if (is_newcomer(g))
-        most -= most / 4;
-    else if (!is_urgent(g))
-        most -= most / 8;
-    else if (!partition_id_equal(&g->creation.id, &GROUP_METADATA))
-        most--;
-    return g->host->catchup.n_receiving < most;
+    return host->catchup.transfer_bytes + COST_MAX + reserved[c] <=
+           LIMIT_CATCHUP_TRANSFER_BYTES;
+}
+
+/* Whether the offer is from the current leader, and the replica lacks the
+ * state. A replica that has it responds. */
+static bool is_needed(struct group *g, const struct message *offer)
+{
+    if (g->life != GROUP_OPEN || offer->term != g->raft.current_term ||
+        g->raft.state != RAFT_FOLLOWER || group_node_of(g, offer->from) < 0 ||
+        !proof_files_are_usable(&g->proof) || divergence_check_offer(g, offer))
+        return false;
+    if (!contains(g, offer->last_index, offer->last_term))
+        return true;
+    if (g->durable >= offer->last_index)
+        io_send_matched(g, offer->from, offer->last_index);
+    return false;
+}
+
+/* An offer that the leader has stopped repeating is dropped. */
+static void begin_queued(struct raft_host *host)
+{
+    for (enum transfer_class c = 0; c < TRANSFER_CLASSES; c++) {
+        while (host->catchup.offers[c] != NULL && has_room_for(host, c)) {
+            struct queued_offer offer = *host->catchup.offers[c];
+
+            offer_drop(offer.g);
+            if (group_now(offer.g) - offer.offered_ms <= 4 * OFFER_MS &&
+                is_needed(offer.g, &offer.message))
+                transfer_begin(offer.g,
+                               group_node_of(offer.g, offer.message.from));
+        }
+    }
+}
+
+/* A repeated offer keeps its place. */
+static void offer_queue(struct group *g, const struct message *message)
+{
+    struct queued_offer *offer = g->catchup.offer;
+
+    if (offer == NULL || offer->queue != class_of(g)) {
+        offer_drop(g);
+        offer = g->catchup.offer = mem_zalloc(sizeof *offer);
+        offer->g = g;
+        offer->queue = class_of(g);
+        DL_APPEND(g->host->catchup.offers[offer->queue], offer);
+    }
+    offer->message = *message;
+    offer->offered_ms = group_now(g);
 }
 
 void catchup_offered(struct group *g, const struct message *offer)
 {
-    node_id from = group_node_of(g, offer->from);
     struct transfer *t = g->catchup.transfer;
 
-    if (g->life != GROUP_OPEN || offer->term != g->raft.current_term ||
-        g->raft.state != RAFT_FOLLOWER || from < 0 ||
-        !proof_files_are_usable(&g->proof) || divergence_check_offer(g, offer))
+    if (!is_needed(g, offer))
         return;
-    if (contains(g, offer->last_index, offer->last_term)) {
-        if (g->durable >= offer->last_index)
-            io_send_matched(g, offer->from, offer->last_index);
-        return;
-    }
     if (t != NULL) {
-        t->from = from;
+        t->from = group_node_of(g, offer->from);
         t->offered_ms = group_now(g);
         allow_growth(t, offer->last_index);
     } else if (g->ops->catchup != NULL && g->host->options.transport != NULL &&
-               has_room_for(g) && group_now(g) >= g->catchup.again_ms) {
-        transfer_begin(g, from);
+               group_now(g) >= g->catchup.again_ms) {
+        offer_queue(g, offer);
+        begin_queued(g->host);
     }
 }
 
@@ -1000,13 +1130,15 @@ void catchup_switch(struct group *g, struct settle_job *job)
     group_recover(g, &found);
     g->truncated = 0;
     ops_of(t)->receive_end(g->sm, true);
-    transfer_say(t, "completed", "the replica now uses the received state");
+    if (t->told)
+        transfer_say(t, "completed", "the replica now uses the received state");
     transfer_free(t);
     restore_received(g);
     group_start(g);
     for (int i = 0; i < g->n_peers; i++)
         if (g->peers[i].node == from)
             io_send_matched(g, g->peers[i].id, index);
+    begin_queued(g->host);
 }
 
 /* ---- invariants ---------------------------------------------------------- */
@@ -1015,15 +1147,17 @@ void catchup_check_invariants(const struct group *g)
 {
     ASSERT(IMPLIES(g->catchup.lease_until_ms != 0,
                    group_is_listed(g, LIST_SERVING)));
+    ASSERT(g->catchup.offer == NULL || g->catchup.transfer == NULL);
 }
 
 void catchup_check_host(const struct raft_host *host)
 {
     ASSERT((host->catchup.receiving == NULL) ==
            (host->catchup.n_receiving == 0));
-    ASSERT(host->catchup.n_receiving <= LIMIT_CATCHUP_TRANSFERS);
-    ASSERT(host->catchup.n_fetching <= LIMIT_CATCHUP_FETCHES);
-    ASSERT(host->catchup.n_reads <= LIMIT_CATCHUP_READS);
+    ASSERT(host->catchup.n_receiving * COST_MIN <= host->catchup.transfer_bytes);
+    ASSERT(host->catchup.transfer_bytes <= LIMIT_CATCHUP_TRANSFER_BYTES);
+    ASSERT(host->catchup.fetch_bytes <= LIMIT_CATCHUP_FETCH_BYTES);
+    ASSERT(host->catchup.read_bytes <= LIMIT_CATCHUP_READ_BYTES);
 }
 
 void catchup_check_groups(const struct raft_host *host)

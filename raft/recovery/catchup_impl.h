@@ -2,8 +2,9 @@
  * receives the flushed state instead. catchup.c is the follower's side,
  * catchup_serve.c the leader's, and catchup.h the state machines' interface.
  *
- * Invariants: a Raft group has at most one transfer, and a host bounds its
- * transfers, fetches and reads. A leader with a lease is in LIST_SERVING.
+ * Invariants: a Raft group has at most one transfer or one queued offer, and a
+ * host bounds the bytes of its transfers, fetches and reads. A leader with a
+ * lease is in LIST_SERVING.
  * Runs on the shard's thread; workers read and write the ranges. */
 #ifndef RAFT_RECOVERY_CATCHUP_IMPL_H
 #define RAFT_RECOVERY_CATCHUP_IMPL_H
@@ -15,9 +16,19 @@
 struct group_config;
 struct group_peer;
 
+/* In the order in which transfers begin. */
+enum transfer_class {
+    TRANSFER_OF_METADATA,
+    TRANSFER_URGENT,
+    TRANSFER_OF_VOTER,
+    TRANSFER_OF_NEWCOMER,
+    TRANSFER_CLASSES
+};
+
 struct group_catchup {
     /* as follower */
     struct transfer *transfer; /* NULL: none in progress */
+    struct queued_offer *offer; /* waits for other transfers to end, or NULL */
     uint64_t again_ms;         /* no new transfer begins before then */
     uint64_t suspect;      /* the file in which the last one found corruption */
     uint64_t cut_position; /* in the WAL, of a truncation before the switch */
@@ -39,14 +50,28 @@ struct peer_catchup {
 
 struct host_catchup {
     struct transfer *receiving;
+    struct queued_offer *offers[TRANSFER_CLASSES]; /* the oldest first */
     uint32_t n_receiving;
-    uint32_t n_fetching, n_reads; /* ranges being fetched; being served */
+    /* What counts against the limits of raft/limits.h. */
+    uint32_t transfer_bytes, fetch_bytes, read_bytes;
     bool paused;                  /* no new replicas are added */
     /* The tickets of the last ranges of new replicas (move_limits.h). */
     uint64_t move_ticket, throttled_ticket;
     uint64_t recovering_until_ms; /* raft_host_is_recovering */
     uint64_t offer_ms; /* when the leaders next repeat their offers */
 };
+
+/* The part of the limits on ranges that only urgent transfers may use. */
+#define CATCHUP_URGENT_BYTES (2 * CATCHUP_RANGE_MAX)
+
+/* What a range counts against those limits. The minimum bounds the number of
+ * requests and of jobs for workers. */
+static inline uint32_t catchup_range_cost(const struct catchup_range *range)
+{
+    uint32_t least = CATCHUP_RANGE_MAX / 8;
+
+    return range->size > least ? range->size : least;
+}
 
 /* Whether this replica is receiving state. */
 static inline bool catchup_in_progress(const struct group_catchup *catchup)
@@ -132,7 +157,8 @@ void catchup_serve_begin(struct raft_host *host);
 /* Looks at the groups in LIST_SERVING: offers to followers whose next entry has
  * left memory; ends leases nobody has used for a while. */
 void catchup_serve_tick(struct raft_host *host);
-/* The follower rejected an append at the start of the window. */
+/* The follower rejected an append at the start of the window. The first offer
+ * leaves at once. */
 void catchup_mark_behind(struct group *group, struct group_peer *peer);
 /* The follower's match index was updated: it may no longer be behind. */
 void catchup_on_match(struct group *group, struct group_peer *peer);

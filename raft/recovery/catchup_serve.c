@@ -49,10 +49,24 @@ static void catchup_lease_check(struct group *g)
 
 /* ---- offers -------------------------------------------------------------- */
 
+/* Also by a leader that cannot commit yet: what is settled was committed, and
+ * its first commit may need the very follower that is behind. */
+static void offer_to(struct group *g, struct group_peer *peer)
+{
+    if (g->life == GROUP_OPEN && g->raft.state == RAFT_LEADER &&
+        g->ops->catchup != NULL && g->table.first > 1 &&
+        !raft_host_is_down(g->host, peer->node))
+        io_send_offer(g, peer, g->settled, g->settled_term);
+}
+
 void catchup_mark_behind(struct group *g, struct group_peer *peer)
 {
+    bool was_behind = peer->catchup.behind;
+
     peer->catchup.behind = true;
     group_list_add(g, LIST_SERVING);
+    if (!was_behind)
+        offer_to(g, peer);
 }
 
 void catchup_on_match(struct group *g, struct group_peer *peer)
@@ -63,29 +77,16 @@ void catchup_on_match(struct group *g, struct group_peer *peer)
     peer->catchup.since_ms = group_now(g);
 }
 
-/* Also by a leader that cannot commit yet: what is settled was committed, and
- * its first commit may need the very follower that is behind. */
-static void catchup_offer(struct group *g)
-{
-    if (g->life != GROUP_OPEN || g->raft.state != RAFT_LEADER ||
-        g->ops->catchup == NULL || g->table.first == 1)
-        return;
-    for (int i = 0; i < g->n_peers; i++) {
-        struct group_peer *peer = &g->peers[i];
-
-        if (peer->catchup.behind && !raft_host_is_down(g->host, peer->node))
-            io_send_offer(g, peer, g->settled, g->settled_term);
-    }
-}
-
 static bool stays_serving(struct group *g)
 {
     bool behind = false;
 
-    catchup_offer(g);
-    catchup_lease_check(g);
-    for (int i = 0; i < g->n_peers; i++)
+    for (int i = 0; i < g->n_peers; i++) {
+        if (g->peers[i].catchup.behind)
+            offer_to(g, &g->peers[i]);
         behind = behind || g->peers[i].catchup.behind;
+    }
+    catchup_lease_check(g);
     return is_leased(g) || (behind && g->raft.state == RAFT_LEADER);
 }
 
@@ -205,13 +206,14 @@ static void serving_done(struct env_work *work)
     struct serving *s = work->arg;
     struct group *g = s->group;
     struct raft_host *host = g->host;
+    uint32_t cost = catchup_range_cost(&s->job.range);
 
-    ASSERT(host->catchup.n_reads > 0 && g->catchup.jobs > 0);
+    ASSERT(host->catchup.read_bytes >= cost && g->catchup.jobs > 0);
     g->ops->catchup->read_end(g->sm, &s->job);
     enum err status = s->skipped ? ERR_BUSY : s->job.status;
     rpc_respond(s->request, status, s->job.data,
                 status == ERR_OK ? s->job.range.size : 0);
-    host->catchup.n_reads--;
+    host->catchup.read_bytes -= cost;
     if (--g->catchup.jobs == 0 && g->life == GROUP_CLOSING)
         raft_host_want_turn(host);
     mem_free_aligned(s->job.data);
@@ -230,7 +232,7 @@ static void serve_read(struct group *g, struct rpc_request *request,
         rpc_respond(request, ERR_INVALID, NULL, 0);
         return;
     }
-    if (host->catchup.n_reads >= LIMIT_CATCHUP_READS) {
+    if (host->catchup.read_bytes + catchup_range_cost(range) > LIMIT_CATCHUP_READ_BYTES - (scheduled ? CATCHUP_URGENT_BYTES : 0)) {
         rpc_respond(request, ERR_BUSY, NULL, 0);
         return;
     }
@@ -250,7 +252,7 @@ static void serve_read(struct group *g, struct rpc_request *request,
     s->job.data = mem_alloc_aligned(ENV_BLOCK_SIZE, range->size);
     s->work =
         (struct env_work){.run = serving_run, .done = serving_done, .arg = s};
-    host->catchup.n_reads++;
+    host->catchup.read_bytes += catchup_range_cost(range);
     g->catchup.jobs++;
     s->deadline_ns =
         scheduled ? env_now_ns(host->env) + READ_WAIT_MAX_NS : UINT64_MAX;

@@ -702,7 +702,7 @@ START_TEST(test_catchup__what_is_urgent_goes_first)
     ck_assert(sim_run_while_not(sim, is_open, &nodes[2], SIM_S));
     struct raft_host *host = nodes[2].host;
     if (_i / 2 == 1)
-        host->catchup.n_fetching += LIMIT_CATCHUP_FETCHES - 2;
+        host->catchup.fetch_bytes += LIMIT_CATCHUP_FETCH_BYTES - CATCHUP_URGENT_BYTES;
     sim_run_for(sim, 30 * SIM_S);
     ck_assert_int_eq(nodes[2].switches, urgent || _i / 2 == 0);
     ck_assert_int_eq(scheduled_bytes(&nodes[2]) > 0, _i == 0);
