@@ -73,8 +73,12 @@
  * metadata group. */
 #define LIMIT_JOINED 1000
 #define LIMIT_BROKERS 60
-/* The most partitions that are moved off drained brokers at a time. */
-#define LIMIT_DRAIN_MOVES 16
+/* The controller starts automatic moves while those in progress have fewer than
+ * LIMIT_MOVE_BYTES. A move counts with its partition's size, but so that at
+ * least LIMIT_LARGE_MOVES and at most LIMIT_SMALL_MOVES can be in progress. */
+#define LIMIT_MOVE_BYTES (512 << 20)
+#define LIMIT_LARGE_MOVES 16
+#define LIMIT_SMALL_MOVES 512
 /* How long a move's destination may be down, as for a restart, before another
  * broker is chosen. */
 #define LIMIT_DRAIN_AWAY_MS 120000

@@ -70,7 +70,7 @@ struct decide {
     replica_id next_replica;
     /* Moves were planned while `sizes_stale`, so `records` must be dropped. */
     bool needs_sizes;
-    bool postponed; /* balancing has work, but waits for `moves_recent` */
+    bool postponed; /* balancing waits for other moves, or `moves_recent` */
 };
 
 /* Zeroes `d` but for what is given; free with decide_free. */

@@ -34,8 +34,8 @@ static void on_response(struct rpc_call *call, enum err status,
     if (status == ERR_UNSUPPORTED ||
         (status == ERR_OK &&
          disk_report_decode(body, size, &report) == ERR_OK)) {
-        disk_report_free(&poll->disks.brokers[at].report);
-        poll->disks.brokers[at].report = report;
+        broker_disks_set_report(&poll->disks.brokers[at], &report,
+                                status == ERR_OK && poll->lists_replicas);
     }
     if (--poll->n_in_flight > 0) {
         return;
@@ -75,6 +75,7 @@ static void start(struct metadata *m)
         poll->wants_sizes || image_moves(m->image, &moves) > 0};
     ASSERT(poll->n_in_flight == 0);
     poll->started_ms = env_now_ms(m->env);
+    poll->lists_replicas = request[1] != 0;
     poll->for_planning = poll->wants_sizes;
     poll->wants_sizes = poll->has_sizes = false;
     update_brokers(&poll->disks, m->image);

@@ -18,6 +18,7 @@ struct disk_poll {
     uint64_t started_ms; /* of the latest poll */
     bool wants_sizes;    /* the next poll is for planning */
     bool for_planning;   /* the poll in flight is */
+    bool lists_replicas; /* the poll in flight requests sizes */
     bool has_sizes;
 };
 

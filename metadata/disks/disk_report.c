@@ -93,6 +93,21 @@ int64_t disk_report_size(const struct disk_report *report,
     return found != NULL ? found->bytes : 0;
 }
 
+void broker_disks_set_report(struct broker_disks *disks,
+                             const struct disk_report *report, bool has_sizes)
+{
+    disk_report_free(&disks->report);
+    disks->report = *report;
+    disks->has_sizes = has_sizes;
+    disks->unlisted_bytes =
+        report->n_replicas < LIMIT_REPORTED_SIZES ? 0 : INT64_MAX;
+    for (int i = 0; i < report->n_replicas; i++) {
+        if (report->replicas[i].bytes < disks->unlisted_bytes) {
+            disks->unlisted_bytes = report->replicas[i].bytes;
+        }
+    }
+}
+
 struct broker_disks *cluster_disks_find(struct cluster_disks *disks,
                                         node_id node)
 {

@@ -42,12 +42,20 @@ int64_t disk_report_size(const struct disk_report *report,
 struct broker_disks {
     node_id node;
     struct disk_report report; /* empty if the broker has sent none */
+    /* The report lists replicas, and one that it omits has at most
+     * `unlisted_bytes`. */
+    bool has_sizes;
+    int64_t unlisted_bytes;
     bool filling;              /* as in placement_broker */
     /* Since when moves to the broker have lacked space without making progress
      * (0: none does), and how much they had copied by then. */
     uint64_t stalled_ms;
     int64_t stalled_bytes;
 };
+
+/* Takes ownership of the report's contents. `has_sizes`: they were requested. */
+void broker_disks_set_report(struct broker_disks *disks,
+                             const struct disk_report *report, bool has_sizes);
 
 struct cluster_disks {
     int n;

@@ -24,26 +24,19 @@ bool image_is_balancing(const struct image *image)
 
 /* ---- moves in progress --------------------------------------------------- */
 /* Moves of partitions without a majority are not counted. */
-struct move_counts {
-    int copying, lacking_space;
-};
-
-static struct move_counts count_moves(const struct decide *d)
+static bool any_moves(const struct decide *d)
 {
     const struct image_move *const *moves;
     int n = image_moves(d->image, &moves);
-    struct move_counts counts = {0};
     for (int i = 0; i < n; i++) {
         const struct image_topic *topic =
             image_stored_topic(d->image, &moves[i]->id.topic);
         ASSERT(topic != NULL); /* no move outlives its topic */
         if (decide_can_move(d, &topic->partitions[moves[i]->id.partition])) {
-            bool lacks = decide_move_lacks_space(d, moves[i]);
-            counts.copying += !lacks;
-            counts.lacking_space += lacks;
+            return true;
         }
     }
-    return counts;
+    return false;
 }
 
 /* Drains choose other destinations themselves. */
@@ -70,7 +63,7 @@ static bool cancel_stalled_moves(struct decide *d, bool only_rack_repairs)
 {
     const struct image_move *const *moves;
     int n = image_moves(d->image, &moves), cancelled = 0;
-    for (int i = 0; i < n && cancelled < LIMIT_DRAIN_MOVES; i++) {
+    for (int i = 0; i < n && cancelled < LIMIT_SMALL_MOVES; i++) {
         const struct image_move *move = moves[i];
         const struct image_topic *topic =
             image_stored_topic(d->image, &move->id.topic);
@@ -106,7 +99,7 @@ static bool may_start_move(const struct decide *d,
 /* Starts moves of the broker's largest replicas. `moved` lists the partitions
  * that this round has moved already. */
 static void relieve_broker(struct decide *d, const struct placement_broker *b,
-                           int room, struct partition_id *moved, int *n_moved)
+                           int64_t *room, struct partition_id *moved, int *n_moved)
 {
     const struct disk_report *report =
         &cluster_disks_find(d->disks, b->node)->report;
@@ -133,10 +126,11 @@ static void relieve_broker(struct decide *d, const struct placement_broker *b,
                                decide_replica_size(d, topic, id->partition))) {
             continue;
         }
-        if (d->moves_recent || *n_moved >= room) {
+        if (d->moves_recent || *room <= 0) {
             d->postponed = true;
         } else {
-            decide_move_to(d, topic, id->partition, &to);
+            decide_start_move(d, topic, id->partition, &to, room);
+            ASSERT(*n_moved < LIMIT_SMALL_MOVES);
             moved[(*n_moved)++] = *id;
         }
     }
@@ -144,9 +138,9 @@ static void relieve_broker(struct decide *d, const struct placement_broker *b,
 }
 
 /* Returns false if no replica is left to move off a filling disk. */
-static bool relieve_disks(struct decide *d, int room)
+static bool relieve_disks(struct decide *d, int64_t room)
 {
-    struct partition_id moved[LIMIT_DRAIN_MOVES];
+    struct partition_id moved[LIMIT_SMALL_MOVES];
     int n_moved = 0;
     bool any = placement_mark_filling(d->brokers, d->n_brokers);
     if (any && d->sizes_stale) {
@@ -162,7 +156,7 @@ static bool relieve_disks(struct decide *d, int room)
     }
     for (int i = 0; i < d->n_brokers; i++) {
         if (d->brokers[i].filling) {
-            relieve_broker(d, &d->brokers[i], room, moved, &n_moved);
+            relieve_broker(d, &d->brokers[i], &room, moved, &n_moved);
         }
     }
     bool busy = n_moved > 0 || d->postponed;
@@ -201,17 +195,17 @@ static bool improve(struct decide *d, const struct image_topic *topic,
 
 /* Returns the number of moves started. */
 static int balance_topic(struct decide *d, const struct image_topic *topic,
-                         int room, enum goal goal)
+                         int64_t *room, enum goal goal)
 {
     struct image_partition *wanted = decide_wanted(d, topic);
     int n = 0;
     decide_rank_brokers(d, leader_racks_of(topic));
     placement_topic(d->brokers, d->n_brokers, wanted, topic->n_partitions);
-    for (int32_t i = 0; i < topic->n_partitions && n < room && !d->needs_sizes;
+    for (int32_t i = 0; i < topic->n_partitions && *room > 0 && !d->needs_sizes;
          i++) {
         if (may_start_move(d, topic, i) &&
             improve(d, topic, i, &wanted[i], goal)) {
-            decide_move_to(d, topic, i, &wanted[i]);
+            decide_start_move(d, topic, i, &wanted[i], room);
             n++;
         }
     }
@@ -219,12 +213,12 @@ static int balance_topic(struct decide *d, const struct image_topic *topic,
     return n;
 }
 
-static int balance_topics(struct decide *d, int room, enum goal goal)
+static int balance_topics(struct decide *d, int64_t room, enum goal goal)
 {
     const struct image_topic *const *topics;
     int n = image_topics(d->image, &topics), begun = 0;
-    for (int i = 0; i < n && begun < room && !d->needs_sizes; i++) {
-        begun += balance_topic(d, topics[i], room - begun, goal);
+    for (int i = 0; i < n && room > 0 && !d->needs_sizes; i++) {
+        begun += balance_topic(d, topics[i], &room, goal);
     }
     return begun;
 }
@@ -237,14 +231,14 @@ void decide_balance(struct decide *d)
         return;
     }
     decide_load_brokers(d);
-    struct move_counts moves = count_moves(d);
-    int room = LIMIT_DRAIN_MOVES - moves.copying;
+    int64_t room = decide_move_room(d, NULL);
     if (cancel_stalled_moves(d, false) || relieve_disks(d, room) ||
         (!once && !d->evens)) {
         return;
     }
     int begun = balance_topics(d, room, once ? GOAL_SUCCESSORS : GOAL_EVEN);
-    if (moves.copying + moves.lacking_space + begun == 0 && once) {
+    d->postponed = room <= 0; /* the balance has not been checked */
+    if (once && begun == 0 && !any_moves(d)) {
         record_put_broker_config(decide_records(d), -1, BALANCE_KEY, NULL);
     }
 }
@@ -268,7 +262,7 @@ void decide_rack_repair(struct decide *d)
     }
     decide_load_brokers(d);
     if (!cancel_stalled_moves(d, true)) {
-        (void)balance_topics(d, LIMIT_DRAIN_MOVES - count_moves(d).copying,
+        (void)balance_topics(d, decide_move_room(d, NULL),
                              GOAL_RACKS);
     }
 }

@@ -11,8 +11,8 @@ extern const char BALANCE_KEY[];
 bool image_is_balancing(const struct image *image);
 
 struct decide;
-/* Called on the controller after any change. Starts moves, with at most
- * LIMIT_DRAIN_MOVES in progress, and deletes the key when none remain. Does not
+/* Called on the controller after any change. Starts moves, within
+ * LIMIT_MOVE_BYTES, and deletes the key when none remain. Does not
  * run while brokers are being drained. Pure. */
 void decide_balance(struct decide *d);
 /* The part of balancing that cluster.upkeep=repair does: starts only the moves

@@ -107,17 +107,10 @@ static const struct image_partition *partition_of(const struct decide *d,
     return &topic->partitions[move->id.partition];
 }
 
-/* Counts the moves away from drained or dead brokers, except stalled moves. */
-static int count_active_moves(const struct decide *d)
+static bool has_leaving_replica(const struct decide *d,
+                                const struct image_partition *p)
 {
-    const struct image_move *const *moves;
-    int n = image_moves(d->image, &moves), count = 0;
-    for (int i = 0; i < n; i++) {
-        const struct image_partition *p = partition_of(d, moves[i]);
-        count += any_of_them_leaves(d, p->replicas, p->n_replicas) &&
-                 decide_can_move(d, p) && !decide_move_lacks_space(d, moves[i]);
-    }
-    return count;
+    return any_of_them_leaves(d, p->replicas, p->n_replicas);
 }
 
 /* Whether the topic has a current or target replica on a broker being
@@ -172,10 +165,11 @@ static unsigned lost_of(const struct decide *d, const struct image_move *move,
     return lost;
 }
 
-/* The limits left in this round: `room` new moves may start, and `changes`
- * moves may be started or altered in total. */
+/* The limits left in this round: new moves may start while there is `room`
+ * (move_space.h), and `changes` moves may be started or altered in total. */
 struct drain_bounds {
-    int room, changes;
+    int64_t room;
+    int changes;
 };
 
 static void drain_topic(struct decide *d, const struct image_topic *topic,
@@ -198,8 +192,11 @@ static void drain_topic(struct decide *d, const struct image_topic *topic,
         }
         if (placement_replace(d->brokers, d->n_brokers, to, lost,
                               decide_replica_size(d, topic, i)) > 0) {
-            decide_move_to(d, topic, i, to);
-            bounds->room -= move == NULL;
+            if (move == NULL) {
+                decide_start_move(d, topic, i, to, &bounds->room);
+            } else {
+                decide_move_to(d, topic, i, to);
+            }
             bounds->changes--;
         }
     }
@@ -288,7 +285,6 @@ void decide_drains(struct decide *d)
     forget_brokers(d);
     if (image_level(d->image) >= LEVEL_MEMBERS && !d->paused) {
         drain_topics(
-            d, (struct drain_bounds){LIMIT_DRAIN_MOVES - count_active_moves(d),
-                                     LIMIT_DRAIN_MOVES});
+            d, (struct drain_bounds){decide_move_room(d, has_leaving_replica), LIMIT_SMALL_MOVES});
     }
 }

@@ -29,8 +29,8 @@ bool image_is_cordoned(const struct image *image, node_id node);
 bool image_is_removed(const struct image *image, node_id node);
 
 struct decide;
-/* Called on the controller after any change. Starts moves, with at most
- * LIMIT_DRAIN_MOVES in progress, and unregisters brokers whose removal is
+/* Called on the controller after any change. Starts moves, within
+ * LIMIT_MOVE_BYTES, and unregisters brokers whose removal is
  * complete. Also moves replicas off dead brokers (decide_is_dead), which stay
  * registered. Expired drains are ended first; a removal never expires. Pure,
  * like all decisions (decide.h). */

@@ -69,9 +69,9 @@ enum err leader_racks_check(const struct image *image,
 }
 
 /* Starts the reassignments that the topic's leader.racks requires. *moving
- * counts the reassignments in progress. */
+ * counts the reassignments in progress, and those that copy data need `room`. */
 static void pin_topic(struct decide *d, const struct image_topic *topic,
-                      int *moving)
+                      int *moving, int64_t *room)
 {
     struct image_partition *wanted = decide_wanted(d, topic);
     decide_rank_brokers(d, leader_racks_of(topic));
@@ -84,14 +84,17 @@ static void pin_topic(struct decide *d, const struct image_topic *topic,
             continue;
         }
         bool copies =
-            *moving < LIMIT_DRAIN_MOVES &&
+            *room > 0 &&
             placement_lacks_best_rack(d->brokers, d->n_brokers, &wanted[i]) &&
             placement_reach_best_rack(d->brokers, d->n_brokers, &wanted[i],
                                       decide_replica_size(d, topic, i));
-        if (placement_sort(d->brokers, d->n_brokers, &wanted[i]) || copies) {
+        bool reorders = placement_sort(d->brokers, d->n_brokers, &wanted[i]);
+        if (copies) {
+            decide_start_move(d, topic, i, &wanted[i], room);
+        } else if (reorders) {
             decide_move_to(d, topic, i, &wanted[i]);
-            ++*moving;
         }
+        *moving += copies || reorders;
     }
     mem_free(wanted);
 }
@@ -102,9 +105,10 @@ void decide_leader_racks(struct decide *d)
     const struct image_move *const *moves;
     int n = image_topics(d->image, &topics);
     int moving = image_moves(d->image, &moves);
+    int64_t room = decide_move_room(d, NULL);
     for (int i = 0; i < n && moving < REORDERS_MAX && !d->paused; i++) {
         if (leader_racks_of(topics[i]) != NULL) {
-            pin_topic(d, topics[i], &moving);
+            pin_topic(d, topics[i], &moving, &room);
         }
     }
 }

@@ -4,6 +4,7 @@
 #include "metadata/controller/decide.h"
 #include "metadata/disks/disk_report.h"
 #include "metadata/image/topic_history.h"
+#include "metadata/placement/replace_disk.h"
 
 static int64_t size_on(const struct decide *d, const struct partition_id *id,
                        node_id node)
@@ -39,6 +40,43 @@ int64_t decide_replica_size(struct decide *d, const struct image_topic *topic,
     return largest_size(d, &(struct partition_id){topic->id, partition});
 }
 
+/* What a move of the partition counts against LIMIT_MOVE_BYTES. A partition of
+ * unknown size counts as a large one. */
+static int64_t move_cost(const struct decide *d, const struct partition_id *id)
+{
+    const int64_t least = LIMIT_MOVE_BYTES / LIMIT_SMALL_MOVES;
+    const int64_t most = LIMIT_MOVE_BYTES / LIMIT_LARGE_MOVES;
+    const struct image_partition *p = partition_of(d, id);
+    int64_t cost = largest_size(d, id);
+    int n_reports = 0;
+    for (int k = 0; k < p->n_replicas; k++) {
+        const struct broker_disks *b =
+            cluster_disks_find(d->disks, p->replicas[k].node);
+        if (b != NULL && b->has_sizes &&
+            !image_is_lost(d->image, &p->replicas[k])) {
+            n_reports++;
+            if (size_on(d, id, b->node) == 0 && b->unlisted_bytes > cost) {
+                cost = b->unlisted_bytes;
+            }
+        }
+    }
+    /* Only a majority is sure to include a replica that is not behind. */
+    if (n_reports <= p->n_replicas / 2 || cost > most) {
+        return most;
+    }
+    return cost > least ? cost : least;
+}
+
+void decide_start_move(struct decide *d, const struct image_topic *topic,
+                       int32_t partition, const struct image_partition *to,
+                       int64_t *room)
+{
+    ASSERT(*room > 0);
+    d->needs_sizes = d->sizes_stale;
+    *room -= move_cost(d, &(struct partition_id){topic->id, partition});
+    decide_move_to(d, topic, partition, to);
+}
+
 static bool lists(const struct group_replica *replicas, int n, node_id node)
 {
     for (int k = 0; k < n; k++) {
@@ -47,6 +85,23 @@ static bool lists(const struct group_replica *replicas, int n, node_id node)
         }
     }
     return false;
+}
+
+int64_t decide_move_room(const struct decide *d,
+                         bool (*counts)(const struct decide *d,
+                                        const struct image_partition *p))
+{
+    const struct image_move *const *moves;
+    int n = image_moves(d->image, &moves);
+    int64_t room = LIMIT_MOVE_BYTES;
+    for (int i = 0; i < n && room > 0; i++) {
+        const struct image_partition *p = partition_of(d, &moves[i]->id);
+        if ((counts == NULL || counts(d, p)) && decide_can_move(d, p) &&
+            !decide_move_lacks_space(d, moves[i])) {
+            room -= move_cost(d, &moves[i]->id);
+        }
+    }
+    return room;
 }
 
 /* A broker claims a replica's space when it starts to copy, so only the copies

@@ -1,6 +1,6 @@
 /* Connects the controller's decisions to the brokers' disk reports: the sizes
- * of replicas, the space that moves in progress will use, and the moves that
- * wait for space. */
+ * of replicas, how many may move at a time, the space that moves in progress
+ * will use, and the moves that wait for space. */
 #ifndef METADATA_PLACEMENT_MOVE_SPACE_H
 #define METADATA_PLACEMENT_MOVE_SPACE_H
 
@@ -14,6 +14,17 @@ void decide_load_disks(struct decide *d);
  * d->needs_sizes if the reports are stale. */
 int64_t decide_replica_size(struct decide *d, const struct image_topic *topic,
                             int32_t partition);
+/* What the moves in progress leave of LIMIT_MOVE_BYTES. Moves that lack a
+ * majority or disk space are not counted, nor those of partitions that `counts`
+ * rejects, if it is not NULL. */
+int64_t decide_move_room(const struct decide *d,
+                         bool (*counts)(const struct decide *d,
+                                        const struct image_partition *p));
+/* Starts an automatic move, and takes its share from `room`, which must be
+ * positive. Sets d->needs_sizes if the reports are stale. */
+void decide_start_move(struct decide *d, const struct image_topic *topic,
+                       int32_t partition, const struct image_partition *to,
+                       int64_t *room);
 /* Whether a new replica of the move does not fit on its broker. */
 bool decide_move_lacks_space(const struct decide *d,
                              const struct image_move *move);

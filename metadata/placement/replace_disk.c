@@ -10,6 +10,7 @@
 #include "metadata/controller/decide.h"
 #include "metadata/limits.h"
 #include "metadata/placement/drain.h"
+#include "metadata/placement/move_space.h"
 #include "metadata/placement/obstacle.h"
 #include "metadata/image/record.h"
 #include "metadata/image/topic_history.h"
@@ -276,37 +277,21 @@ static bool needs_restore(const struct decide *d,
     return false;
 }
 
-static int count_active_moves(const struct decide *d)
-{
-    const struct image_move *const *moves;
-    int n = image_moves(d->image, &moves), count = 0;
-    for (int i = 0; i < n; i++) {
-        const struct image_topic *topic =
-            image_stored_topic(d->image, &moves[i]->id.topic);
-        ASSERT(topic != NULL); /* no move outlives its topic */
-        count += decide_can_move(d, &topic->partitions[moves[i]->id.partition]);
-    }
-    return count;
-}
-
-static int restore_topic(struct decide *d, const struct image_topic *topic,
-                         int room)
+static void restore_topic(struct decide *d, const struct image_topic *topic,
+                          int64_t *room)
 {
     struct image_partition *wanted = decide_wanted(d, topic);
-    int n = 0;
-    for (int32_t i = 0; i < topic->n_partitions && n < room; i++) {
+    for (int32_t i = 0; i < topic->n_partitions && *room > 0; i++) {
         const struct partition_id id = {.topic = topic->id, .partition = i};
         /* Skip the majority check during a move: not all listed replicas vote
          * then, so the check could fail wrongly. */
         if (needs_restore(d, &wanted[i]) &&
             (image_move(d->image, &id) != NULL ||
              decide_can_move(d, &topic->partitions[i]))) {
-            decide_move_to(d, topic, i, &wanted[i]);
-            n++;
+            decide_start_move(d, topic, i, &wanted[i], room);
         }
     }
     mem_free(wanted);
-    return n;
 }
 
 static bool any_replaced(const struct image *image)
@@ -331,11 +316,11 @@ void decide_restore(struct decide *d)
         !any_replaced(d->image)) {
         return;
     }
-    int room = LIMIT_DRAIN_MOVES - count_active_moves(d);
+    int64_t room = decide_move_room(d, NULL);
     for (int pass = 0; pass < 2; pass++) {
         for (int i = 0; i < n && room > 0; i++) {
             if (topics[i]->internal == (pass == 0)) {
-                room -= restore_topic(d, topics[i], room);
+                restore_topic(d, topics[i], &room);
             }
         }
     }

@@ -66,7 +66,7 @@ static void setup(void)
     version = 0;
     down = dead = 0;
     evens = paused = false;
-    moves_most = LIMIT_DRAIN_MOVES;
+    moves_most = LIMIT_LARGE_MOVES;
     prng_seed(&prng, 1);
 }
 
@@ -334,7 +334,7 @@ END_TEST
 START_TEST(test_drain__passes_what_stands_still)
 {
     make_brokers(4, 0);
-    ck_assert_int_eq(create("dead", 2 * LIMIT_DRAIN_MOVES, 1), KAFKA_NONE);
+    ck_assert_int_eq(create("dead", 2 * LIMIT_LARGE_MOVES, 1), KAFKA_NONE);
     ck_assert_int_eq(create("live", 8, 3), KAFKA_NONE);
     int alone = replicas_on(4, image_topic(image, "dead", 4));
     ck_assert_int_gt(alone, 0);
@@ -380,10 +380,10 @@ static int on_their_way_to(node_id node)
 START_TEST(test_drain__finds_another_heir)
 {
     make_brokers(5, 0);
-    ck_assert_int_eq(create("a", 3 * LIMIT_DRAIN_MOVES, 2), KAFKA_NONE);
+    ck_assert_int_eq(create("a", 3 * LIMIT_LARGE_MOVES, 2), KAFKA_NONE);
     ck_assert_int_eq(set(1, DRAIN_KEY, "replicas"), KAFKA_NONE);
     ck_assert(drain());
-    ck_assert_int_eq(n_moves(), LIMIT_DRAIN_MOVES);
+    ck_assert_int_eq(n_moves(), LIMIT_LARGE_MOVES);
     ck_assert(!drain());
     int coming = on_their_way_to(2);
     ck_assert_int_gt(coming, 0);
@@ -398,7 +398,7 @@ START_TEST(test_drain__finds_another_heir)
     set_live(2, true);
     /* Allow more concurrent moves, because new moves started while others were
      * stalled. */
-    moves_most = 2 * LIMIT_DRAIN_MOVES;
+    moves_most = 2 * LIMIT_LARGE_MOVES;
     ck_assert_int_eq(set(3, DRAIN_KEY, "replicas"), KAFKA_NONE);
     drain_all();
     ck_assert_int_eq(replicas_on(1, NULL) + replicas_on(3, NULL), 0);

@@ -616,11 +616,11 @@ START_TEST(test_space__a_stalled_move_gets_another_destination)
     w.dead[0] = upkeep == REPAIR;
     w.reports_disks = true;
     ck_assert(round_of(upkeep));
-    ck_assert_int_eq(n_moves(), LIMIT_DRAIN_MOVES);
+    ck_assert_int_eq(n_moves(), LIMIT_LARGE_MOVES);
     fill_to(3, 99);
     add_broker(0);
     ck_assert(round_of(upkeep)); /* the stalled moves hold up no others */
-    ck_assert_int_gt(n_moves(), LIMIT_DRAIN_MOVES);
+    ck_assert_int_gt(n_moves(), LIMIT_LARGE_MOVES);
     for (int late = 0; late < 2; late++) {
         int waiting = 0;
         w.now_ms += LIMIT_SPACE_WAIT_MS / 2;
@@ -628,7 +628,7 @@ START_TEST(test_space__a_stalled_move_gets_another_destination)
         for (int i = 0; i < n_moves(); i++) {
             waiting += goes_to(move_at(i), 3);
         }
-        ck_assert_int_eq(waiting, late ? 0 : LIMIT_DRAIN_MOVES);
+        ck_assert_int_eq(waiting, late ? 0 : LIMIT_LARGE_MOVES);
     }
     run(upkeep);
     ck_assert_int_eq(replicas_on(3), 0);
