@@ -17,6 +17,7 @@
 #include "tools/query/move_list.h"
 #include "tools/client/probe.h"
 #include "tools/client/request.h"
+#include "tools/query/partition_index.h"
 
 /* The timeout for DescribeQuorum, which gets no response without a majority. */
 #define VOTES_MS 1000
@@ -467,24 +468,13 @@ bool nodes_query_moves(const struct cli *cli, int timeout_ms, struct nodes *out)
         json_decref(before);
         return false;
     }
-    out->before = before;
     out->moves = move_list_query(cli, timeout_ms, &error);
+    out->move_index = partition_index_of(out->moves);
+    partition_index_add(out->move_index, before);
+    json_decref(before);
     (void)nodes_query_flag(cli, timeout_ms, PAUSED_KEY, "true", &out->paused);
     out->limit = nodes_query_number(cli, timeout_ms, MOVE_LIMIT_KEY);
     return true;
-}
-
-static json_t *move_among(const json_t *moves, struct wire_str topic,
-                          int32_t partition)
-{
-    for (size_t i = 0; i < json_array_size(moves); i++) {
-        json_t *row = json_array_get(moves, i);
-        if (row_integer(row, "partition") == partition &&
-            wire_str_is(topic, row_text(row, "topic"))) {
-            return row;
-        }
-    }
-    return NULL;
 }
 
 const struct metadata_response_topic *nodes_topic(const struct nodes *nodes,
@@ -523,14 +513,13 @@ bool nodes_is_without(const struct nodes *nodes, const char *topic,
 json_t *nodes_move_of(const struct nodes *nodes, struct wire_str topic,
                       int32_t partition)
 {
-    json_t *move = move_among(nodes->moves, topic, partition);
-    return move != NULL ? move : move_among(nodes->before, topic, partition);
+    return partition_index_get(nodes->move_index, topic, partition);
 }
 
 void nodes_free(struct nodes *nodes)
 {
     json_decref(nodes->moves);
-    json_decref(nodes->before);
+    json_decref(nodes->move_index);
     json_decref(nodes->sizes);
     mem_free(nodes->list);
     arena_free(&nodes->arena);

@@ -62,8 +62,9 @@ struct nodes {
     int n;
     struct node *list; /* sorted by id */
     /* Set only by nodes_query_moves. */
-    json_t *moves;  /* rows from move_list.h; NULL: unknown */
-    json_t *before; /* the moves as read before the metadata */
+    json_t *moves; /* rows from move_list.h; NULL: unknown */
+    /* The same by partition, and the moves as read before the metadata. */
+    json_t *move_index;
     bool paused;
     int64_t limit; /* bytes per second; 0: auto */
     json_t *sizes; /* see node_disks_size; NULL: unknown */

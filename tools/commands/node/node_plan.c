@@ -13,6 +13,7 @@
 #include "tools/commands/node/node_disks.h"
 #include "tools/commands/partition/partition_command.h"
 #include "tools/commands/partition/move_state.h"
+#include "tools/query/partition_index.h"
 
 #define NO_PLACE obstacle_texts[OBSTACLE_NO_DESTINATION]
 
@@ -21,7 +22,8 @@ struct planning {
     int32_t id;
     struct placement_broker *brokers;
     json_t *rows;
-    bool named; /* plan only the rows that the caller supplied */
+    json_t
+        *named; /* an index of the only rows to plan; NULL: all are planned */
     int factor; /* the target replication factor; 0: unchanged */
 };
 
@@ -100,13 +102,14 @@ static void plan_partition(struct planning *plan, const char *topic,
     struct image_partition to = *wanted;
     struct image_partition held =
         move == NULL ? to : listed(json_object_get(move, "from"), to.leader);
-    if (!plan->named && !placement_holds(&held, plan->id) &&
+    if (plan->named == NULL && !placement_holds(&held, plan->id) &&
         !placement_holds(&to, plan->id)) {
         return;
     }
     json_t *new = json_pack("{s:o, s:i, s:o}", "topic", output_text(topic),
                             "partition", (int)index, "from", nodes_json(&held));
-    json_t *row = plan->named ? partition_find(plan->rows, new) : new;
+    json_t *row =
+        plan->named != NULL ? partition_index_find(plan->named, new) : new;
     if (row != NULL) {
         const char *why = obstacle_texts[obstacle_to_move(
             plan->brokers, plan->nodes->n, &held, &to, plan->id, plan->factor,
@@ -119,7 +122,7 @@ static void plan_partition(struct planning *plan, const char *topic,
     if (move != NULL) {
         json_object_set(new, "state", json_object_get(move, "state"));
     }
-    if (!plan->named) {
+    if (plan->named == NULL) {
         json_array_append(plan->rows, new);
     }
     json_decref(new);
@@ -205,7 +208,7 @@ void node_plan_named(const struct nodes *nodes, json_t *rows, int32_t off,
     struct planning plan = {.nodes = nodes,
                             .id = off,
                             .rows = rows,
-                            .named = true,
+                            .named = partition_index_of(rows),
                             .factor = factor};
     for (size_t i = 0; i < json_array_size(rows); i++) {
         json_t *row = json_array_get(rows, i);
@@ -215,6 +218,7 @@ void node_plan_named(const struct nodes *nodes, json_t *rows, int32_t off,
             json_string("the partition was given twice, or was deleted"));
     }
     plan_all(&plan);
+    json_decref(plan.named);
 }
 
 /* ---- balancing ----------------------------------------------------------- */

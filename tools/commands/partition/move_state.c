@@ -14,6 +14,7 @@
 #include "tools/commands/partition/partition_target.h"
 #include "tools/commands/partition/partition_command.h"
 #include "tools/client/request.h"
+#include "tools/query/partition_index.h"
 
 #define DIRS_VERSION 4
 
@@ -23,7 +24,25 @@ struct disk {
     bool told;
     struct arena arena;
     struct describe_log_dirs_response dirs;
+    json_t *replicas; /* by partition: [size, position in dirs.results] */
 };
+
+static void index_directory(struct disk *disk, int d)
+{
+    const struct describe_log_dirs_response_result *dir =
+        &disk->dirs.results[d];
+    for (int t = 0; t < dir->n_topics; t++) {
+        for (int i = 0; i < dir->topics[t].n_partitions; i++) {
+            const struct describe_log_dirs_response_partition *p =
+                &dir->topics[t].partitions[i];
+            if (!p->is_future_key) {
+                partition_index_put(
+                    disk->replicas, dir->topics[t].name, p->partition_index,
+                    json_pack("[I, i]", (json_int_t)p->partition_size, d));
+            }
+        }
+    }
+}
 
 static void disk_query(const struct cli *cli, struct disk *disk)
 {
@@ -38,6 +57,10 @@ static void disk_query(const struct cli *cli, struct disk *disk)
     arena_init(&disk->arena, 0);
     disk->told = disk->node->up && !disk->node->settings.silent &&
                  client_request(&call, &in, &disk->arena, &disk->dirs);
+    disk->replicas = json_object();
+    for (int d = 0; disk->told && d < disk->dirs.n_results; d++) {
+        index_directory(disk, d);
+    }
 }
 
 static struct disk *disks_query(const struct cli *cli,
@@ -54,6 +77,7 @@ static struct disk *disks_query(const struct cli *cli,
 static void disks_free(struct disk *disks, int n)
 {
     for (int k = 0; k < n; k++) {
+        json_decref(disks[k].replicas);
         arena_free(&disks[k].arena);
     }
     mem_free(disks);
@@ -68,22 +92,14 @@ struct files {
 static struct files files_on(const struct disk *disk, const char *topic,
                              json_int_t partition)
 {
-    for (int d = 0; disk->told && d < disk->dirs.n_results; d++) {
-        const struct describe_log_dirs_response_result *dir =
-            &disk->dirs.results[d];
-        for (int t = 0; t < dir->n_topics; t++) {
-            for (int i = 0; wire_str_is(dir->topics[t].name, topic) &&
-                            i < dir->topics[t].n_partitions;
-                 i++) {
-                const struct describe_log_dirs_response_partition *p =
-                    &dir->topics[t].partitions[i];
-                if (p->partition_index == partition && !p->is_future_key) {
-                    return (struct files){p->partition_size, dir->log_dir};
-                }
-            }
-        }
+    const json_t *found =
+        partition_index_get(disk->replicas, wire_str_of(topic), partition);
+    if (found == NULL) {
+        return (struct files){0};
     }
-    return (struct files){0};
+    json_int_t d = json_integer_value(json_array_get(found, 1));
+    return (struct files){json_integer_value(json_array_get(found, 0)),
+                          disk->dirs.results[d].log_dir};
 }
 
 static const struct disk *disk_of(const struct disk *disks, int n,

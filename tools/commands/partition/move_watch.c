@@ -7,8 +7,8 @@
 #include "tools/client/client.h"
 #include "tools/commands/partition/move_state.h"
 #include "tools/commands/partition/partition_target.h"
-#include "tools/commands/partition/partition_command.h"
 #include "tools/cli/status_line.h"
+#include "tools/query/partition_index.h"
 
 #define CONFIG_MS 2000
 #define STILL_MS 4000
@@ -80,6 +80,7 @@ struct look {
     const struct nodes *nodes;
     json_t *served;    /* brokers that have received data */
     json_t *throttled; /* cache of whether each topic is throttled */
+    json_t *moves;     /* nodes->moves, by partition */
 };
 
 static bool is_throttled(const struct look *l, const json_t *row)
@@ -132,7 +133,7 @@ static void explain(const struct look *l, json_t *row, int64_t ms)
         p == NULL ? NULL : nodes_find(nodes, p->leader_id);
     const struct node *to = receiver_of(nodes, row);
     if (p != NULL && p->n_isr_nodes <= p->n_replica_nodes / 2 &&
-        partition_find(nodes->moves, row) == NULL) {
+        partition_index_find(l->moves, row) == NULL) {
         json_object_set_new(
             row, "waits",
             json_string("a majority of its replicas are behind and not "
@@ -161,7 +162,8 @@ static void find_stalled(struct move_watch *w, const struct cli *cli,
 {
     json_t *seen = json_object(), *served = json_array(),
            *stills = json_array(), *row;
-    const struct look look = {cli, nodes, served, json_object()};
+    const struct look look = {cli, nodes, served, json_object(),
+                              partition_index_of(nodes->moves)};
     bool any_goes = false;
     size_t i;
     json_array_foreach(rows, i, row)
@@ -189,6 +191,7 @@ static void find_stalled(struct move_watch *w, const struct cli *cli,
         }
     }
     json_decref(look.throttled);
+    json_decref(look.moves);
     json_decref(stills);
     json_decref(served);
     json_decref(w->seen);

@@ -25,6 +25,7 @@
 #include "tools/query/permissions.h"
 #include "tools/query/where.h"
 #include "tools/query/risks.h"
+#include "tools/query/partition_index.h"
 
 #define VERSION 0
 #define REPLICAS_MAX 64
@@ -307,22 +308,6 @@ int partition_move_cancel(const struct cli *cli, json_t *rows)
     return move_all(cli, rows, true);
 }
 
-json_t *partition_find(const json_t *rows, const json_t *sought)
-{
-    size_t i;
-    json_t *row;
-    json_array_foreach(rows, i, row)
-    {
-        if (json_equal(json_object_get(row, "topic"),
-                       json_object_get(sought, "topic")) &&
-            json_equal(json_object_get(row, "partition"),
-                       json_object_get(sought, "partition"))) {
-            return row;
-        }
-    }
-    return NULL;
-}
-
 /* ---- waiting ------------------------------------------------------------- */
 static bool is_moving(const json_t *row)
 {
@@ -337,14 +322,17 @@ static json_t *poll_moves(const struct cli *cli, json_t *rows, int *status)
 {
     json_t *now = partition_moving(cli, status);
     json_t *left = now == NULL ? NULL : json_array();
+    json_t *index = partition_index_of(now);
     for (size_t i = 0; now != NULL && i < json_array_size(rows); i++) {
-        json_t *row = json_array_get(rows, i), *move = partition_find(now, row);
+        json_t *row = json_array_get(rows, i);
+        json_t *move = partition_index_find(index, row);
         if (is_moving(row) && move != NULL) {
             json_array_append(left, move);
         } else if (is_moving(row)) {
             json_object_set_new(row, "state", json_string("done"));
         }
     }
+    json_decref(index);
     json_decref(now);
     return left;
 }
@@ -455,8 +443,9 @@ static int reject_if_moving(const struct cli *cli, const json_t *rows)
 {
     int status = EXIT_DONE;
     json_t *now = partition_moving(cli, &status);
+    json_t *index = partition_index_of(rows);
     for (size_t i = 0; i < json_array_size(now) && status == EXIT_DONE; i++) {
-        const json_t *row = partition_find(rows, json_array_get(now, i));
+        const json_t *row = partition_index_find(index, json_array_get(now, i));
         if (row != NULL) {
             status = cli_fail(
                 cli, EXIT_REFUSED,
@@ -465,6 +454,7 @@ static int reject_if_moving(const struct cli *cli, const json_t *rows)
                 row_text(row, "topic"), (int)row_integer(row, "partition"));
         }
     }
+    json_decref(index);
     json_decref(now);
     return status;
 }
@@ -476,9 +466,11 @@ static int reject_if_idle(const struct cli *cli, const json_t *rows)
     int status = EXIT_DONE;
     bool moves = false;
     json_t *now = partition_moving(cli, &status);
-    for (size_t i = 0; i < json_array_size(now); i++) {
-        moves = moves || partition_find(rows, json_array_get(now, i)) != NULL;
+    json_t *index = partition_index_of(rows);
+    for (size_t i = 0; i < json_array_size(now) && !moves; i++) {
+        moves = partition_index_find(index, json_array_get(now, i)) != NULL;
     }
+    json_decref(index);
     json_decref(now);
     return status != EXIT_DONE || moves
                ? status

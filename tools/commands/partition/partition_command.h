@@ -27,7 +27,5 @@ int partition_move_begin(const struct cli *cli, json_t *rows);
 /* Rows (topic, partition, from, whole) of the partitions in the arguments. On
  * failure, prints an error, sets *status and returns NULL. */
 json_t *partition_named(const struct cli *cli, int *status);
-/* Returns the row with the topic and partition of `sought`, or NULL. */
-json_t *partition_find(const json_t *rows, const json_t *sought);
 
 #endif

@@ -5,6 +5,7 @@
 #include "tools/cli/output.h"
 #include "tools/commands/partition/partition_target.h"
 #include "tools/commands/partition/partition_command.h"
+#include "tools/query/partition_index.h"
 
 const char partition_describe_more[] =
     "Prints a row per replica, preferred leader first. STATE is leader, in\n"
@@ -94,12 +95,13 @@ int partition_describe_run(struct cli *cli)
     json_t *named = partition_named(cli, &status);
     json_t *moving = named == NULL ? NULL : partition_moving(cli, &status);
     if (moving != NULL && node_query(cli, &nodes, &status)) {
-        json_t *rows = json_array();
+        json_t *rows = json_array(), *moves = partition_index_of(moving);
         nodes_query_controller(cli, &nodes);
         for (size_t i = 0; i < json_array_size(named); i++) {
             const json_t *one = json_array_get(named, i);
-            add_replicas(rows, &nodes, one, partition_find(moving, one));
+            add_replicas(rows, &nodes, one, partition_index_find(moves, one));
         }
+        json_decref(moves);
         move_state_add_files(cli, &nodes, rows);
         print(cli, rows);
         json_decref(rows);

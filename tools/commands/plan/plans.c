@@ -13,6 +13,7 @@
 #include "tools/commands/node/node_command.h"
 #include "tools/cli/output.h"
 #include "tools/commands/partition/partition_command.h"
+#include "tools/query/partition_index.h"
 
 /* The rate is measured over polls half a second apart. A few polls are enough
  * if they agree. Otherwise more are taken, so that a brief disk stall has
@@ -23,41 +24,6 @@
 #define STEADY_PERCENT 15
 
 /* ---- which plan a partition belongs to ----------------------------------- */
-static bool same_partition(const json_t *a, const json_t *b)
-{
-    return json_equal(json_object_get(a, "topic"),
-                      json_object_get(b, "topic")) &&
-           json_equal(json_object_get(a, "partition"),
-                      json_object_get(b, "partition"));
-}
-
-/* The index of the partition's move, or -1. */
-static int find(const json_t *moving, const json_t *of)
-{
-    size_t i;
-    json_t *row;
-    json_array_foreach(moving, i, row)
-    {
-        if (same_partition(row, of)) {
-            return (int)i;
-        }
-    }
-    return -1;
-}
-
-/* Removes the partition's move from `moving` and returns it, or returns
- * NULL. */
-static json_t *take(json_t *moving, const json_t *of)
-{
-    int at = find(moving, of);
-    json_t *row = at < 0 ? NULL : json_array_get(moving, (size_t)at);
-    if (row != NULL) {
-        json_incref(row);
-        json_array_remove(moving, (size_t)at);
-    }
-    return row;
-}
-
 static void add_plan(json_t *plans, const char *name, json_t *rows)
 {
     if (json_array_size(rows) > 0) {
@@ -67,20 +33,29 @@ static void add_plan(json_t *plans, const char *name, json_t *rows)
     json_decref(rows);
 }
 
-/* Replaces each planned row with its actual move, if that has started. */
+/* Replaces each planned row with its actual move, if that has started, and
+ * removes that move from `moving`. */
 static json_t *with_moves(json_t *planned, json_t *moving)
 {
-    json_t *out = json_array(), *row;
+    json_t *out = json_array(), *all = json_copy(moving), *row;
+    json_t *moves = partition_index_of(all);
+    json_t *taken = partition_index_of(planned);
     size_t i;
     json_array_foreach(planned, i, row)
     {
-        json_t *moves = take(moving, row);
-        if (moves != NULL) {
-            json_array_append_new(out, moves);
-        } else {
-            json_array_append(out, row);
+        json_t *move = partition_index_find(moves, row);
+        json_array_append(out, move != NULL ? move : row);
+    }
+    json_array_clear(moving);
+    json_array_foreach(all, i, row)
+    {
+        if (partition_index_find(taken, row) == NULL) {
+            json_array_append(moving, row);
         }
     }
+    json_decref(taken);
+    json_decref(moves);
+    json_decref(all);
     json_decref(planned);
     return out;
 }
@@ -129,14 +104,16 @@ json_t *plans_behind(const struct nodes *nodes, int32_t id)
 static void add_sync(json_t *plans, const struct nodes *nodes, int32_t id)
 {
     json_t *all = plans_behind(nodes, id), *rows = json_array(), *row;
+    json_t *moves = partition_index_of(nodes->moves);
     char name[32];
     size_t i;
     json_array_foreach(all, i, row)
     {
-        if (find(nodes->moves, row) < 0) {
+        if (partition_index_find(moves, row) == NULL) {
             json_array_append(rows, row);
         }
     }
+    json_decref(moves);
     json_decref(all);
     snprintf(name, sizeof name, "sync-%d", (int)id);
     add_plan(plans, name, rows);
