@@ -118,7 +118,8 @@ uint64_t memory_buffers(const struct broker_config *c, unsigned n_shards,
                      LIMIT_LOG_CHUNKS_FREE * LIMIT_LOG_CHUNK_BYTES +
                      2 * bytes_of(c, "read.memory.bytes") +
                      memory_session_partitions(c) * MEMORY_SESSION +
-                     LIMIT_CATCHUP_TRANSFER_BYTES + LIMIT_CATCHUP_FETCH_BYTES + LIMIT_CATCHUP_READ_BYTES;
+                     LIMIT_CATCHUP_TRANSFER_BYTES + LIMIT_CATCHUP_FETCH_BYTES +
+                     LIMIT_CATCHUP_READ_BYTES;
     uint64_t peer = 2 * bytes_of(c, "peer.queue.bytes");
     if (config_peer_tls(c) != PEER_TLS_OFF) { /* two lanes, both ways */
         peer += 4 * n_shards * MEMORY_TLS;

@@ -45,7 +45,7 @@ UNIT_SLOW := $(addprefix $(B)/unit/test_, \
   tier_rebuild roster_cluster coordinator data_dirs compaction diverged wrong_clock \
   next_step demotion undelete certificates delivery_model confluent_sim link_fetcher \
   share_survival link_roles dead_letters batch write_scheduling fetch_idle migration busy_disks \
-  quiet_partitions erasure copy_space removed_segments)
+  quiet_partitions erasure copy_space removed_segments small_transfer many_transfers)
 UNIT_QUICK := $(filter-out $(UNIT_SLOW),$(UNIT_BIN))
 
 # Compiling these takes longer than running their own code.

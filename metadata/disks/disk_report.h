@@ -46,14 +46,15 @@ struct broker_disks {
      * `unlisted_bytes`. */
     bool has_sizes;
     int64_t unlisted_bytes;
-    bool filling;              /* as in placement_broker */
+    bool filling; /* as in placement_broker */
     /* Since when moves to the broker have lacked space without making progress
      * (0: none does), and how much they had copied by then. */
     uint64_t stalled_ms;
     int64_t stalled_bytes;
 };
 
-/* Takes ownership of the report's contents. `has_sizes`: they were requested. */
+/* Takes ownership of the report's contents. `has_sizes`: they were requested.
+ */
 void broker_disks_set_report(struct broker_disks *disks,
                              const struct disk_report *report, bool has_sizes);
 

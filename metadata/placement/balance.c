@@ -99,7 +99,8 @@ static bool may_start_move(const struct decide *d,
 /* Starts moves of the broker's largest replicas. `moved` lists the partitions
  * that this round has moved already. */
 static void relieve_broker(struct decide *d, const struct placement_broker *b,
-                           int64_t *room, struct partition_id *moved, int *n_moved)
+                           int64_t *room, struct partition_id *moved,
+                           int *n_moved)
 {
     const struct disk_report *report =
         &cluster_disks_find(d->disks, b->node)->report;
@@ -201,7 +202,7 @@ static int balance_topic(struct decide *d, const struct image_topic *topic,
     int n = 0;
     decide_rank_brokers(d, leader_racks_of(topic));
     placement_topic(d->brokers, d->n_brokers, wanted, topic->n_partitions);
-    for (int32_t i = 0; i < topic->n_partitions && *room > 0 && !d->needs_sizes;
+    for (int32_t i = 0; i<topic->n_partitions && * room> 0 && !d->needs_sizes;
          i++) {
         if (may_start_move(d, topic, i) &&
             improve(d, topic, i, &wanted[i], goal)) {
@@ -262,7 +263,6 @@ void decide_rack_repair(struct decide *d)
     }
     decide_load_brokers(d);
     if (!cancel_stalled_moves(d, true)) {
-        (void)balance_topics(d, decide_move_room(d, NULL),
-                             GOAL_RACKS);
+        (void)balance_topics(d, decide_move_room(d, NULL), GOAL_RACKS);
     }
 }

@@ -285,6 +285,7 @@ void decide_drains(struct decide *d)
     forget_brokers(d);
     if (image_level(d->image) >= LEVEL_MEMBERS && !d->paused) {
         drain_topics(
-            d, (struct drain_bounds){decide_move_room(d, has_leaving_replica), LIMIT_SMALL_MOVES});
+            d, (struct drain_bounds){decide_move_room(d, has_leaving_replica),
+                                     LIMIT_SMALL_MOVES});
     }
 }

@@ -69,7 +69,8 @@ enum err leader_racks_check(const struct image *image,
 }
 
 /* Starts the reassignments that the topic's leader.racks requires. *moving
- * counts the reassignments in progress, and those that copy data need `room`. */
+ * counts the reassignments in progress, and those that copy data need `room`.
+ */
 static void pin_topic(struct decide *d, const struct image_topic *topic,
                       int *moving, int64_t *room)
 {

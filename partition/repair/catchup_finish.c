@@ -304,7 +304,8 @@ static enum err verify_and_load(struct partition_transfer *t)
         status = verify_snapshot(t);
     }
     if (status == ERR_OK && t->n_segments > 0) {
-        status = manifest_update(t->partition->env, t->partition->dir, t->closed, n, t->compacted);
+        status = manifest_update(t->partition->env, t->partition->dir,
+                                 t->closed, n, t->compacted);
     }
     if (status == ERR_OK) {
         status = load_verified(t->loaded);

@@ -57,7 +57,8 @@ struct partition_transfer {
     size_t n_parts, at; /* at: the part being requested */
     struct catchup_range late[LATE_MAX];
     size_t n_late;
-    /* The transfer is small, so the flush round writes it, as it does a flush. */
+    /* The transfer is small, so the flush round writes it, as it does a flush.
+     */
     bool in_memory;
     bool checking; /* a write in flight is also verifying batches */
     /* Base offset of the segment that failed verification, or that does not

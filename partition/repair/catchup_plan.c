@@ -197,8 +197,13 @@ static void add_part(struct partition_transfer *t, uint64_t number,
                      uint64_t from, uint64_t size, uint64_t slot)
 {
     if (from < size) {
-        t->parts[t->n_parts++] =
-            (struct transfer_part){.number = number, .from = from, .size = size, .asked = from, .done = from, .checked = from, .checked_slot = slot};
+        t->parts[t->n_parts++] = (struct transfer_part){.number = number,
+                                                        .from = from,
+                                                        .size = size,
+                                                        .asked = from,
+                                                        .done = from,
+                                                        .checked = from,
+                                                        .checked_slot = slot};
     }
 }
 

@@ -295,7 +295,8 @@ static void hold(struct transfer_part *part, struct catchup_job *job)
 enum err transfer_write_held(struct partition_transfer *t)
 {
     enum err status = ERR_OK;
-    for (size_t i = 0; t->in_memory && i < t->n_parts && status == ERR_OK; i++) {
+    for (size_t i = 0; t->in_memory && i < t->n_parts && status == ERR_OK;
+         i++) {
         struct transfer_part *part = &t->parts[i];
         const struct segment *s = transfer_part_segment(t, part);
         struct transfer_write w;

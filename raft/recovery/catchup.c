@@ -26,6 +26,9 @@
 #define FORGET_MS 60000 /* no offer for so long: not wanted any more */
 #define AGAIN_MS 500    /* a call that failed is repeated */
 #define ANEW_MS 5000    /* after a transfer was given up */
+/* Small transfers wait for each other, because only a large round uses syncfs.
+ */
+#define GATHER_MS 200
 #define ASK_TIMEOUT_MS 5000
 #define ROUNDS_MAX 8 /* manifests of one transfer before it switches anyway */
 #define FETCHES 4    /* ranges of one transfer under way, at most */
@@ -528,7 +531,8 @@ static bool fetch_more(struct transfer *t)
         if (f->state == F_IDLE && !t->given_out && may_fetch(t->g)) {
             if (ops_of(t)->receive_next(t->g->sm, &f->job.range)) {
                 ASSERT(is_range_sane(&f->job.range));
-                t->g->host->catchup.fetch_bytes += catchup_range_cost(&f->job.range);
+                t->g->host->catchup.fetch_bytes +=
+                    catchup_range_cost(&f->job.range);
                 f->scheduled = !is_urgent(t->g) && t->deficit < DEFICIT_MAX;
                 charge_range(t->g, f->job.range.size);
                 fetch_call(f);
@@ -570,6 +574,24 @@ static bool config_take(struct transfer *t, const uint8_t *body, size_t size)
     return true;
 }
 
+/* Whether it is one of possibly thousands that cost little each. */
+static bool is_minor(const struct transfer *t)
+{
+    uint64_t left, all;
+
+    group_catchup_progress(t->g, &left, &all);
+    return all <= CATCHUP_SMALL_BYTES && !is_urgent(t->g);
+}
+
+static void gather(struct transfer *t)
+{
+    struct host_catchup *c = &t->g->host->catchup;
+
+    if (c->gather_ms <= group_now(t->g))
+        c->gather_ms = group_now(t->g) + GATHER_MS;
+    t->again_ms = c->gather_ms;
+}
+
 static void transfer_ready(struct transfer *t)
 {
     struct group *g = t->g;
@@ -580,6 +602,8 @@ static void transfer_ready(struct transfer *t)
         return;
     }
     t->state = T_READY;
+    if (is_minor(t))
+        gather(t);
     receiver_drop_held(g);
     transfer_step(t);
 }
@@ -694,7 +718,7 @@ static void note_size(struct transfer *t)
                     : all < COST_MAX ? (uint32_t)all
                                      : COST_MAX);
     t->started = true;
-    if (t->told || (all <= CATCHUP_SMALL_BYTES && !is_urgent(t->g)))
+    if (t->told || is_minor(t))
         return;
     t->told = true;
     transfer_say(t, "started",
@@ -1154,7 +1178,8 @@ void catchup_check_host(const struct raft_host *host)
 {
     ASSERT((host->catchup.receiving == NULL) ==
            (host->catchup.n_receiving == 0));
-    ASSERT(host->catchup.n_receiving * COST_MIN <= host->catchup.transfer_bytes);
+    ASSERT(host->catchup.n_receiving * COST_MIN <=
+           host->catchup.transfer_bytes);
     ASSERT(host->catchup.transfer_bytes <= LIMIT_CATCHUP_TRANSFER_BYTES);
     ASSERT(host->catchup.fetch_bytes <= LIMIT_CATCHUP_FETCH_BYTES);
     ASSERT(host->catchup.read_bytes <= LIMIT_CATCHUP_READ_BYTES);

@@ -27,9 +27,9 @@ enum transfer_class {
 
 struct group_catchup {
     /* as follower */
-    struct transfer *transfer; /* NULL: none in progress */
+    struct transfer *transfer;  /* NULL: none in progress */
     struct queued_offer *offer; /* waits for other transfers to end, or NULL */
-    uint64_t again_ms;         /* no new transfer begins before then */
+    uint64_t again_ms;          /* no new transfer begins before then */
     uint64_t suspect;      /* the file in which the last one found corruption */
     uint64_t cut_position; /* in the WAL, of a truncation before the switch */
     struct disk_wait space_wait; /* for the state at `space_index` */
@@ -54,11 +54,13 @@ struct host_catchup {
     uint32_t n_receiving;
     /* What counts against the limits of raft/limits.h. */
     uint32_t transfer_bytes, fetch_bytes, read_bytes;
-    bool paused;                  /* no new replicas are added */
+    bool paused; /* no new replicas are added */
     /* The tickets of the last ranges of new replicas (move_limits.h). */
     uint64_t move_ticket, throttled_ticket;
     uint64_t recovering_until_ms; /* raft_host_is_recovering */
     uint64_t offer_ms; /* when the leaders next repeat their offers */
+    uint64_t
+        gather_ms; /* when the small transfers that are ready join a round */
 };
 
 /* The part of the limits on ranges that only urgent transfers may use. */

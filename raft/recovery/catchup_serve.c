@@ -232,7 +232,8 @@ static void serve_read(struct group *g, struct rpc_request *request,
         rpc_respond(request, ERR_INVALID, NULL, 0);
         return;
     }
-    if (host->catchup.read_bytes + catchup_range_cost(range) > LIMIT_CATCHUP_READ_BYTES - (scheduled ? CATCHUP_URGENT_BYTES : 0)) {
+    if (host->catchup.read_bytes + catchup_range_cost(range) >
+        LIMIT_CATCHUP_READ_BYTES - (scheduled ? CATCHUP_URGENT_BYTES : 0)) {
         rpc_respond(request, ERR_BUSY, NULL, 0);
         return;
     }

@@ -5,10 +5,12 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/mem.h"
 #include "jepsen/support/random.h"
 #include "metadata/limits.h"
 #include "metadata/placement/balance.h"
 #include "metadata/controller/decide.h"
+#include "metadata/disks/disk_report.h"
 #include "metadata/placement/drain.h"
 #include "metadata/image/record.h"
 
@@ -23,6 +25,7 @@ static int moves_most; /* the limit on concurrent moves */
 /* The inputs of replica_policy.h. `dead` has a bit for each node. */
 static unsigned dead;
 static bool evens, paused;
+static struct cluster_disks disks;
 
 static void apply(struct buffer *b)
 {
@@ -72,6 +75,9 @@ static void setup(void)
 
 static void teardown(void)
 {
+    while (disks.n > 0) {
+        disk_report_free(&disks.brokers[--disks.n].report);
+    }
     image_free(image);
 }
 
@@ -146,6 +152,7 @@ static bool drain(void)
     d.awaited = is_awaited;
     d.evens = evens;
     d.paused = paused;
+    d.disks = &disks;
     decide_drains(&d);
     if (d.records.size == 0) {
         decide_balance(&d);
@@ -405,6 +412,57 @@ START_TEST(test_drain__finds_another_heir)
 }
 END_TEST
 
+/* The broker lists `n` replicas of the topic, all of this size. */
+static void report_sizes(node_id node, const struct uuid *topic, int n,
+                         int64_t bytes)
+{
+    struct disk_report sent = {
+        .n_replicas = n,
+        .replicas = mem_zalloc(((size_t)n + 1) * sizeof *sent.replicas)};
+    struct disk_report received;
+    struct buffer b = {0};
+    for (int i = 0; i < n; i++) {
+        sent.replicas[i] = (struct replica_size){{*topic, i}, bytes};
+    }
+    disk_report_encode(&sent, &b);
+    ck_assert_int_eq(disk_report_decode(b.data, b.size, &received), ERR_OK);
+    disks.brokers[disks.n] = (struct broker_disks){.node = node};
+    broker_disks_set_report(&disks.brokers[disks.n++], &received, true);
+    disk_report_free(&sent);
+    buffer_free(&b);
+}
+
+#define MIB (1 << 20)
+static const struct {
+    int n_reports, bytes;
+    bool others; /* the reports are full of another topic's replicas */
+    int moves;
+} sized[] = {{3, 200, false, LIMIT_SMALL_MOVES},
+             {2, 200, false, LIMIT_SMALL_MOVES},
+             {3, 8 * MIB, false, 64},
+             {3, 1000 * MIB, false, LIMIT_LARGE_MOVES},
+             {1, 200, false, LIMIT_LARGE_MOVES},
+             {3, 4 * MIB, true, 128}};
+
+START_TEST(test_drain__is_bounded_by_bytes)
+{
+    const int n = LIMIT_SMALL_MOVES + 10;
+    const struct uuid other = {{1}};
+    make_brokers(3, 0);
+    ck_assert_int_eq(create("a", n, 3), KAFKA_NONE);
+    make_brokers(4, 0);
+    for (node_id node = 1; node <= sized[_i].n_reports; node++) {
+        report_sizes(
+            node, sized[_i].others ? &other : &image_topic(image, "a", 1)->id,
+            sized[_i].others ? LIMIT_REPORTED_SIZES : n, sized[_i].bytes);
+    }
+    ck_assert_int_eq(set(1, DRAIN_KEY, "replicas"), KAFKA_NONE);
+    ck_assert(drain());
+    ck_assert(!drain());
+    ck_assert_int_eq(n_moves(), sized[_i].moves);
+}
+END_TEST
+
 START_TEST(test_drain__forgets_a_broker_that_is_down_and_empty)
 {
     make_brokers(4, 0);
@@ -593,6 +651,8 @@ int main(void)
     tcase_add_test(c, test_drain__waits_for_a_broker);
     tcase_add_test(c, test_drain__passes_what_stands_still);
     tcase_add_test(c, test_drain__finds_another_heir);
+    tcase_add_loop_test(c, test_drain__is_bounded_by_bytes, 0,
+                        sizeof sized / sizeof *sized);
     tcase_add_test(c, test_drain__forgets_a_broker_that_is_down_and_empty);
     tcase_add_test(c, test_drain__replaces_who_is_unknown);
     tcase_add_test(c, test_balance__ends_by_itself);

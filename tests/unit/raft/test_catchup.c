@@ -702,7 +702,8 @@ START_TEST(test_catchup__what_is_urgent_goes_first)
     ck_assert(sim_run_while_not(sim, is_open, &nodes[2], SIM_S));
     struct raft_host *host = nodes[2].host;
     if (_i / 2 == 1)
-        host->catchup.fetch_bytes += LIMIT_CATCHUP_FETCH_BYTES - CATCHUP_URGENT_BYTES;
+        host->catchup.fetch_bytes +=
+            LIMIT_CATCHUP_FETCH_BYTES - CATCHUP_URGENT_BYTES;
     sim_run_for(sim, 30 * SIM_S);
     ck_assert_int_eq(nodes[2].switches, urgent || _i / 2 == 0);
     ck_assert_int_eq(scheduled_bytes(&nodes[2]) > 0, _i == 0);
@@ -717,6 +718,38 @@ static void call_delete(struct env *env, void *arg)
     (void)env;
     ck_assert_int_eq(raft_host_delete(n->host, n->tape->group), ERR_OK);
 }
+
+static bool has_queued_offer(void *arg)
+{
+    return ((struct node *)arg)->tape->group->catchup.offer != NULL;
+}
+
+/* Other transfers have used up all but the reserve. The offer is queued, unless
+ * it is urgent, and the queue lets go of a deleted Raft group. */
+START_TEST(test_catchup__an_offer_waits_for_other_transfers)
+{
+    const uint32_t others = LIMIT_CATCHUP_TRANSFER_BYTES / 8 * 7;
+    bool deleted = _i == 2;
+    urgent = _i == 1;
+    start(2);
+    sim_node_crash(nodes[2].sim_node, SIM_KILL);
+    write_entries(2 * WINDOW);
+    restart(&nodes[2]);
+    ck_assert(sim_run_while_not(sim, is_open, &nodes[2], SIM_S));
+    nodes[2].host->catchup.transfer_bytes += others;
+    ck_assert(sim_run_while_not(sim, has_queued_offer, &nodes[2], 10 * SIM_S) ==
+              !urgent);
+    ck_assert_int_eq(nodes[2].switches, urgent);
+    if (deleted)
+        sim_node_call(nodes[2].sim_node, 0, call_delete, &nodes[2]);
+    nodes[2].host->catchup.transfer_bytes -= others;
+    sim_net_cut_both(sim, nodes[0].sim_node, nodes[2].sim_node); /* no offers */
+    sim_run_for(sim, 100 * SIM_MS);
+    ck_assert_uint_eq(nodes[2].host->catchup.n_receiving, !urgent && !deleted);
+    ck_assert_ptr_null(nodes[2].host->catchup.offers[TRANSFER_OF_VOTER]);
+    finish();
+}
+END_TEST
 
 static bool is_finishing(void *arg)
 {
@@ -1009,6 +1042,8 @@ int main(void)
     tcase_add_test(tc, test_catchup__a_slow_flush_is_part_of_the_recovery);
     tcase_add_loop_test(tc, test_catchup__while_it_settles, 0, 3);
     tcase_add_loop_test(tc, test_catchup__what_is_urgent_goes_first, 0, 4);
+    tcase_add_loop_test(tc, test_catchup__an_offer_waits_for_other_transfers, 0,
+                        3);
     tcase_add_test(tc, test_catchup__under_load);
     tcase_add_test(tc, test_catchup__overtakes_producers_on_a_busy_disk);
     tcase_add_test(tc, test_catchup__a_stuck_follower_does_not_stop_the_others);
