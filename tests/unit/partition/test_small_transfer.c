@@ -174,6 +174,50 @@ START_TEST(test_small_transfer__survives_a_power_loss_at_any_point)
 }
 END_TEST
 
+/* ---- what the round gets ------------------------------------------------- */
+static struct {
+    const struct catchup_ops *real;
+    struct group_ops ops;
+    struct catchup_ops catchup;
+    const struct settle_job *job;
+} spy;
+
+static void spy_finish(void *sm, struct settle_job *job)
+{
+    spy.job = job;
+    spy.real->receive_finish(sm, job);
+}
+
+static bool job_has_run(void *arg)
+{
+    (void)arg;
+    return spy.job != NULL && spy.job->blob != NULL;
+}
+
+/* A power loss cannot show a missing fsync of the directory: the simulated disk
+ * makes names durable in order, so the checkpoint's name covers the others. */
+START_TEST(test_small_transfer__hands_new_names_to_the_round)
+{
+    bool creates = _i != EXTENDS;
+    begin((enum shape)_i);
+    sim_node_restart(away->sim_node);
+    ck_assert(sim_run_while_not(sim, is_open, NULL, SIM_S));
+    spy.ops = *away->p->group->ops;
+    spy.real = spy.ops.catchup;
+    spy.catchup = *spy.real;
+    spy.catchup.receive_finish = spy_finish;
+    spy.ops.catchup = &spy.catchup;
+    spy.job = NULL;
+    away->p->group->ops = &spy.ops;
+    ck_assert(sim_run_while_not(sim, job_has_run, NULL, 20 * SIM_S));
+    ck_assert_int_eq(spy.job->n_dirs, creates);
+    ck_assert_int_eq(spy.job->n_files, 2 + creates); /* and a snapshot */
+    ck_assert_int_eq(spy.job->new_dir != NULL, _i == CREATES);
+    check_replicas();
+    end();
+}
+END_TEST
+
 /* ---- rounds that fail ---------------------------------------------------- */
 static bool is_postponed(void *arg)
 {
@@ -221,6 +265,8 @@ int main(void)
     tcase_add_loop_test(
         tc, test_small_transfer__is_written_again_after_a_failed_fsync, EXTENDS,
         CREATES + 1);
+    tcase_add_loop_test(tc, test_small_transfer__hands_new_names_to_the_round,
+                        EXTENDS, BEYOND_SMALL + 1);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
