@@ -78,7 +78,7 @@
  * least LIMIT_LARGE_MOVES and at most LIMIT_SMALL_MOVES can be in progress. */
 #define LIMIT_MOVE_BYTES (512 << 20)
 #define LIMIT_LARGE_MOVES 16
-#define LIMIT_SMALL_MOVES 512
+#define LIMIT_SMALL_MOVES 1024
 /* How long a move's destination may be down, as for a restart, before another
  * broker is chosen. */
 #define LIMIT_DRAIN_AWAY_MS 120000
