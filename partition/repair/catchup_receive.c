@@ -306,6 +306,9 @@ enum err transfer_write_held(struct partition_transfer *t)
             .data = part->held,
             .arg = &w};
         ASSERT(part->held != NULL);
+        if (part->synced) {
+            continue; /* the segment list may name it already */
+        }
         write_init(&w, t, part, &job.range);
         w.syncs = s != NULL && s != &t->segments[t->n_segments - 1];
         status = transfer_write_run(&job);
