@@ -148,8 +148,11 @@ class Plans:
         self.cluster.call("topic create behind -p 1 -r 3")
         self.cluster.call("partition move many --to 1 --wait 60")
         self.cluster.call("partition move behind --to 1,2,3 --wait 60")
+        large = os.path.join(self.cluster.data, "large")  # more small transfers would fit
+        with open(large, "w", encoding="ascii") as file:
+            file.write(("x" * 999 + "\n") * 150)
         for partition in range(70):
-            self.cluster.call(f"produce many -p {partition} -l {__file__}")
+            self.cluster.call(f"produce many -p {partition} -l {large}")
         c.end(1, signal.SIGTERM)  # so that they are in files only
         c.restart(1)
         self.cluster.call("cluster health --until-healthy --wait 60")

@@ -17,7 +17,7 @@
 #include "tools/query/move_list.h"
 #include "tools/client/probe.h"
 #include "tools/client/request.h"
-#include "tools/query/partition_index.h"
+#include "tools/cli/partition_index.h"
 
 /* The timeout for DescribeQuorum, which gets no response without a majority. */
 #define VOTES_MS 1000

@@ -26,9 +26,10 @@ static void on_log(void *arg, struct sim_node *node, const char *line)
     }
     n_transfers += strstr(line, "caught up by state transfer") != NULL;
     n_cancelled += strstr(line, "state transfer cancelled") != NULL;
-    n_repairs += strstr(line, "corrupt") != NULL ||
-                 strstr(line, "rebuil") != NULL ||
-                 strstr(line, "cannot be used") != NULL;
+    n_repairs +=
+        strstr(line, "partition: ") != NULL &&
+        (strstr(line, "corrupt") != NULL || strstr(line, "rebuil") != NULL ||
+         strstr(line, "cannot be used") != NULL);
 }
 
 static void call_flush(struct env *env, void *arg)
@@ -64,8 +65,10 @@ static void begin(enum shape shape)
                                                    : config.segment_bytes;
     producer_begin(shape == BEYOND_SMALL ? 20000 : 3000);
     world_start();
-    ck_assert(produce_until(shape == CREATES ? 0 : 2, 20));
-    on_running_nodes(call_flush);
+    if (shape != CREATES) {
+        ck_assert(produce_until(2, 20));
+        on_running_nodes(call_flush);
+    }
     away = leader() == &nodes[1] ? &nodes[2] : &nodes[1];
     crash(away, SIM_DROP_ALL);
     missed_from = producer.value;

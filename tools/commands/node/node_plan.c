@@ -13,7 +13,7 @@
 #include "tools/commands/node/node_disks.h"
 #include "tools/commands/partition/partition_command.h"
 #include "tools/commands/partition/move_state.h"
-#include "tools/query/partition_index.h"
+#include "tools/cli/partition_index.h"
 
 #define NO_PLACE obstacle_texts[OBSTACLE_NO_DESTINATION]
 

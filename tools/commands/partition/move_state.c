@@ -14,7 +14,7 @@
 #include "tools/commands/partition/partition_target.h"
 #include "tools/commands/partition/partition_command.h"
 #include "tools/client/request.h"
-#include "tools/query/partition_index.h"
+#include "tools/cli/partition_index.h"
 
 #define DIRS_VERSION 4
 

@@ -8,7 +8,7 @@
 #include "tools/commands/partition/move_state.h"
 #include "tools/commands/partition/partition_target.h"
 #include "tools/cli/status_line.h"
-#include "tools/query/partition_index.h"
+#include "tools/cli/partition_index.h"
 
 #define CONFIG_MS 2000
 #define STILL_MS 4000

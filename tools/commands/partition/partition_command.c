@@ -25,7 +25,7 @@
 #include "tools/query/permissions.h"
 #include "tools/query/where.h"
 #include "tools/query/risks.h"
-#include "tools/query/partition_index.h"
+#include "tools/cli/partition_index.h"
 
 #define VERSION 0
 #define REPLICAS_MAX 64

@@ -5,7 +5,7 @@
 #include "tools/cli/output.h"
 #include "tools/commands/partition/partition_target.h"
 #include "tools/commands/partition/partition_command.h"
-#include "tools/query/partition_index.h"
+#include "tools/cli/partition_index.h"
 
 const char partition_describe_more[] =
     "Prints a row per replica, preferred leader first. STATE is leader, in\n"

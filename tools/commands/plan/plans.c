@@ -13,7 +13,7 @@
 #include "tools/commands/node/node_command.h"
 #include "tools/cli/output.h"
 #include "tools/commands/partition/partition_command.h"
-#include "tools/query/partition_index.h"
+#include "tools/cli/partition_index.h"
 
 /* The rate is measured over polls half a second apart. A few polls are enough
  * if they agree. Otherwise more are taken, so that a brief disk stall has

@@ -1,4 +1,4 @@
-#include "tools/query/partition_index.h"
+#include "tools/cli/partition_index.h"
 
 #include <stdio.h>
 

@@ -1,7 +1,7 @@
 /* Finds JSON values by topic and partition in constant time. A command that
  * watches thousands of moves looks up each of them in every poll. */
-#ifndef TOOLS_QUERY_PARTITION_INDEX_H
-#define TOOLS_QUERY_PARTITION_INDEX_H
+#ifndef TOOLS_CLI_PARTITION_INDEX_H
+#define TOOLS_CLI_PARTITION_INDEX_H
 
 #include <jansson.h>
 
