@@ -472,7 +472,7 @@ START_TEST(test_transfer__a_second_copy_causes_no_purge)
     ck_assert(produce_until(75, 60));
     sim_run_for(sim, 3 * SIM_S);
     sim_node_call(small->sim_node, 0, call_drop_reserve, NULL);
-    leave_free(34 * MIB);
+    leave_free(31 * MIB);
     crash(small, SIM_KILL);
     ck_assert(produce_until(110, 60));
     trim(3);
