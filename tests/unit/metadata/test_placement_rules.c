@@ -576,6 +576,26 @@ START_TEST(test_space__relief_waits_for_new_reports)
 }
 END_TEST
 
+/* Otherwise the controller would take the cluster for balanced, and check again
+ * only after 30 seconds. */
+START_TEST(test_balance__resumes_when_moves_end)
+{
+    struct decide d;
+    begin(0);
+    add_racks(1, 3, 3);
+    create(PARTITIONS_MAX, 3, 100);
+    create(PARTITIONS_MAX, 3, 100);
+    add_broker(0);
+    ck_assert(round_of(AUTO));
+    decide_begin(&d);
+    d.evens = true;
+    decide_balance(&d);
+    ck_assert(d.postponed);
+    ck_assert(!decide_end(&d));
+    end();
+}
+END_TEST
+
 START_TEST(test_space__wins_over_racks)
 {
     begin(0);
@@ -777,6 +797,7 @@ int main(void)
     tcase_add_loop_test(c, test_space__balance_relieves_full_brokers, 0, SEEDS);
     tcase_add_loop_test(c, test_space__relief_ends_ten_points_below, 0, 2);
     tcase_add_test(c, test_space__relief_waits_for_new_reports);
+    tcase_add_test(c, test_balance__resumes_when_moves_end);
     tcase_add_test(c, test_space__wins_over_racks);
     tcase_add_loop_test(c, test_space__a_stalled_move_gets_another_destination,
                         0, 2);
