@@ -202,7 +202,7 @@ static int balance_topic(struct decide *d, const struct image_topic *topic,
     int n = 0;
     decide_rank_brokers(d, leader_racks_of(topic));
     placement_topic(d->brokers, d->n_brokers, wanted, topic->n_partitions);
-    for (int32_t i = 0; i<topic->n_partitions && * room> 0 && !d->needs_sizes;
+    for (int32_t i = 0; *room > 0 && i < topic->n_partitions && !d->needs_sizes;
          i++) {
         if (may_start_move(d, topic, i) &&
             improve(d, topic, i, &wanted[i], goal)) {

@@ -281,7 +281,7 @@ static void restore_topic(struct decide *d, const struct image_topic *topic,
                           int64_t *room)
 {
     struct image_partition *wanted = decide_wanted(d, topic);
-    for (int32_t i = 0; i<topic->n_partitions && * room> 0; i++) {
+    for (int32_t i = 0; *room > 0 && i < topic->n_partitions; i++) {
         const struct partition_id id = {.topic = topic->id, .partition = i};
         /* Skip the majority check during a move: not all listed replicas vote
          * then, so the check could fail wrongly. */
