@@ -39,7 +39,7 @@ static void read_upcoming(struct group_reads *reads)
     reads->at = (int)(item - reads->items);
     reads->index = item->partition->index;
     reads->confirmation = &item->partition->confirmation;
-    reads->ops->read(reads, reads->step.task.to->coordinator);
+    reads->ops->read(reads, reads->piece_coordinator);
 }
 
 static void read_deferred(struct env_deferred *deferred)
@@ -63,7 +63,7 @@ void group_reads_next(struct group_reads *reads)
 static void piece_start(struct group_step *step, struct coordinator *c)
 {
     struct group_reads *reads = (struct group_reads *)step;
-    (void)c;
+    reads->piece_coordinator = c;
     reads->upcoming = reads->queues[reads->shard].first;
     reads->piece_cost = 0;
     read_upcoming(reads);

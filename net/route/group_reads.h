@@ -53,6 +53,7 @@ struct group_reads {
     unsigned n_waiting;                      /* barriers, and the walk */
     unsigned shard;                          /* that is being read */
     const struct group_reads_item *upcoming; /* in the current piece */
+    struct coordinator *piece_coordinator;
     size_t piece_cost;
     struct api_walk walk;
     struct env_deferred next_read;
