@@ -202,7 +202,9 @@ MIB = 1 << 20
 
 
 class Cluster:
-    def __init__(self, run_dir, disks_dir, binary, n, shards, size_mib, gateway=False):
+    def __init__(self, run_dir, disks_dir, binary, n, shards, size_mib, gateway=False,
+                 file_system="ext4"):
+        self.file_system = file_system
         self.gateway = gateway
         self.run_dir, self.binary, self.n = run_dir, binary, n
         self.replicas = min(3, n)
@@ -222,7 +224,7 @@ class Cluster:
         self.brokers = [self.machine(i) for i in range(1, n + 1)]
 
     def machine(self, number):
-        return Broker(self, number, Disk(self.disks_dir, number, self.size_mib))
+        return Broker(self, number, Disk(self.disks_dir, number, self.size_mib, self.file_system))
 
     def elapsed(self):
         return (time.monotonic_ns() - self.begun_ns) / 1e9

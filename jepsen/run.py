@@ -30,7 +30,7 @@ import freezer  # noqa: E402
 import nemesis  # noqa: E402
 import tiering  # noqa: E402
 from cluster import GATEWAY, Cluster  # noqa: E402
-from world import Impossible, Network, command, copy_sparse  # noqa: E402
+from world import FILE_SYSTEMS, Impossible, Network, command, copy_sparse  # noqa: E402
 
 INSIDE = "JEPSEN_INSIDE"
 PULSE_S = 0.1
@@ -74,6 +74,8 @@ def options():
     p.add_argument("--clients", type=int, default=3, help="clients of each kind")
     p.add_argument("--pace", default="normal", choices=sorted(PACES))
     p.add_argument("--disk", type=int, default=0, help="disk per broker, in MiB")
+    p.add_argument("--fs", default="ext4", choices=sorted(FILE_SYSTEMS),
+                   help="the brokers' file system")
     p.add_argument("--build", default="build")
     p.add_argument("--binary", default=None, help="flotilla binary to test")
     p.add_argument("--out", default=None, help="directory for the runs")
@@ -185,7 +187,7 @@ class Run:
                     disks)
         self.network = Network(o.nodes)
         self.cluster = Cluster(self.dir, disks, self.flotilla, o.nodes,
-                               self.rng.choice([1, 2]), size, o.gateway)
+                               self.rng.choice([1, 2]), size, o.gateway, o.fs)
         if o.tier:
             tiering.create_store(self.cluster)
         if o.gateway:

@@ -9,6 +9,7 @@ import shutil
 import struct
 import subprocess
 import time
+from typing import NamedTuple
 
 SUBNET = "10.77.0."
 CLIENTS = SUBNET + "250"
@@ -156,13 +157,27 @@ sys.exit(listener.wait())
 """
 
 
+class FileSystem(NamedTuple):
+    mkfs: str
+    options: str  # of the mount; a late journal commit leaves more to lose
+
+
+FILE_SYSTEMS = {
+    "ext4": FileSystem("mkfs.ext4 -q -m 0 -E lazy_itable_init=0,lazy_journal_init=0,nodiscard",
+                       "loop,commit=600"),
+    "xfs": FileSystem("mkfs.xfs -q -K", "loop"),
+    "btrfs": FileSystem("mkfs.btrfs -q -K", "loop,commit=300"),
+}
+
+
 class Disk:
-    """A broker's file system: ext4 in an image that lies on an ext4 of its
+    """A broker's file system, in an image that lies on an ext4 of its
     own. Cutting the power shuts the outer one down without its journal: what
     the inner one had not synced, direct writes included, is gone."""
 
-    def __init__(self, home, number, size_mib):
+    def __init__(self, home, number, size_mib, file_system="ext4"):
         self.number = number
+        self.file_system = file_system
         self.outer_image = os.path.join(home, "%d.outer" % number)
         self.outer = os.path.join(home, "outer-%d" % number)
         self.path = os.path.join(home, "disk-%d" % number)
@@ -171,14 +186,14 @@ class Disk:
             os.makedirs(path)
         make_image(self.outer_image, size_mib + size_mib // 8 + 64)
         self.mount_outer()
-        make_image(self.image, size_mib)
+        make_image(self.image, size_mib, file_system)
         self.mount_inner()
 
     def mount_outer(self):
         command("mount", "-o", "loop,commit=600", self.outer_image, self.outer)
 
     def mount_inner(self):
-        command("mount", "-o", "loop,commit=600", self.image, self.path)
+        command("mount", "-o", FILE_SYSTEMS[self.file_system].options, self.image, self.path)
 
     def power_cut(self):
         """From here on nothing reaches the disk, and all that is not synced
@@ -272,11 +287,10 @@ def put(path, byte, flags):
         os.close(fd)
 
 
-def make_image(path, size_mib):
+def make_image(path, size_mib, file_system="ext4"):
     with open(path, "wb") as f:
         f.truncate(size_mib * MIB)
-    command("mkfs.ext4", "-q", "-m", "0", "-E",
-            "lazy_itable_init=0,lazy_journal_init=0,nodiscard", path)
+    command(*FILE_SYSTEMS[file_system].mkfs.split(), path)
 
 
 def flip_bits(path, rng):

@@ -206,6 +206,10 @@ PARTS = [
     Part("chaos-gateway-txn", ALL, CLUSTER, "the same under a transactional workload",
          "{make} jepsen WORKLOAD=txn TIME=90 PACE=fast RATE=30"
          " NEMESIS=kill,pause,reset,rolling,partition ARGS='--clients 2 --gateway'", root=True),
+    *(Part(f"chaos-{fs}", ALL, CLUSTER, f"power cuts and new disks on {fs}",
+           f"make/deps.sh {package} && {{make}} jepsen TIME=120 PACE=fast"
+           f" NEMESIS=power,power-all,replace ARGS='--fs {fs} --partitions 40'", root=True)
+      for fs, package in (("xfs", "xfsprogs"), ("btrfs", "btrfs-progs"))),
     Part("chaos-tier", ALL, CLUSTER, "faults of brokers and the object store, with tiered topics",
          f"{{make}} jepsen TIME={CHAOS_SECONDS or 180} NEMESIS=all,store ARGS=--tier", root=True),
     Part("chaos-tier-txn", ALL, CLUSTER, "tiered topics under a transactional workload",
