@@ -50,7 +50,8 @@ static void count_file(void *arg, const char *path, uint64_t file_size)
         if (size > of[RESOURCE_METADATA_SNAPSHOT]) {
             of[RESOURCE_METADATA_SNAPSHOT] = size;
         }
-    } else if (strstr(path, "/checkpoint-") != NULL) {
+    } else if (strstr(path, "/checkpoint-copy") != NULL) {
+        /* One per shard. Deltas come and go, and count for the disk. */
         of[RESOURCE_CHECKPOINTS] += size;
     } else if (strstr(path, ".producers") != NULL) {
         of[RESOURCE_PARTITION_SNAPSHOTS] += size;

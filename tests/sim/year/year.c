@@ -29,7 +29,7 @@ static const struct {
     [RESOURCE_WAL] = {"WAL", 4096 * KIB, 0},
     [RESOURCE_METADATA_SNAPSHOT] = {"metadata snapshot", 8 * KIB, 0},
     [RESOURCE_PARTITION_SNAPSHOTS] = {"partition snapshots", 4 * KIB, KIB},
-    [RESOURCE_CHECKPOINTS] = {"checkpoints", 14 * KIB, 0},
+    [RESOURCE_CHECKPOINTS] = {"full checkpoints", 14 * KIB / 3, 0},
     [RESOURCE_START] = {"read at a start", 1536 * KIB, 0},
 };
 
