@@ -2,13 +2,13 @@
  * device it stands for a network volume: many requests can be in flight, and a
  * flush costs nothing, because there is no volatile cache.
  *
- *   slow_volume FILE BYTES MICROSECONDS [BANDWIDTH]
+ *   slow_volume FILE BYTES MICROSECONDS [BANDWIDTH [IOPS]]
  *
  * Mounts itself on the existing FILE with FUSE, which needs root. Prints
  * "ready", and exits when it is unmounted. If MICROSECONDS is "-", each line of
  * standard input sets the times of reads and of writes, also of those in
  * flight. With a BANDWIDTH in bytes per second, reads and writes also queue for
- * it together, in the order of their arrival. */
+ * it together, in the order of their arrival. IOPS limits their number. */
 #include <err.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -31,8 +31,8 @@
 #define NS_PER_S UINT64_C(1000000000)
 
 static int channel, memory;
-static uint64_t volume_bytes, bandwidth;
-static _Atomic uint64_t busy_until_ns;
+static uint64_t volume_bytes, bandwidth, iops;
+static _Atomic uint64_t bytes_until_ns, requests_until_ns;
 static atomic_long read_us, write_us;
 
 static void delay(const atomic_long *us)
@@ -51,22 +51,34 @@ static uint64_t now_ns(void)
     return (uint64_t)now.tv_sec * NS_PER_S + (uint64_t)now.tv_nsec;
 }
 
+/* Queues for `ns` of a resource, and returns when that time will be over. */
+static uint64_t queue_for(_Atomic uint64_t *busy_until_ns, uint64_t ns)
+{
+    uint64_t end, now = now_ns(), before = *busy_until_ns;
+    do {
+        end = (before > now ? before : now) + ns;
+    } while (!atomic_compare_exchange_weak(busy_until_ns, &before, end));
+    return end;
+}
+
 /* Returns when `bytes` that arrive now will have been transferred. */
 static struct timespec reserve_bandwidth(uint64_t bytes)
 {
     uint64_t end = 0;
     if (bandwidth > 0) {
-        uint64_t now = now_ns(), before = busy_until_ns;
-        do {
-            end = (before > now ? before : now) + bytes * NS_PER_S / bandwidth;
-        } while (!atomic_compare_exchange_weak(&busy_until_ns, &before, end));
+        end = queue_for(&bytes_until_ns, bytes * NS_PER_S / bandwidth);
+    }
+    if (iops > 0) { /* a request waits for its turn, but does not last it */
+        uint64_t ns = NS_PER_S / iops;
+        uint64_t turn = queue_for(&requests_until_ns, ns) - ns;
+        end = turn > end ? turn : end;
     }
     return (struct timespec){(time_t)(end / NS_PER_S), (long)(end % NS_PER_S)};
 }
 
 static void wait_until(struct timespec end)
 {
-    if (bandwidth > 0) {
+    if (bandwidth > 0 || iops > 0) {
         clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &end, NULL);
     }
 }
@@ -182,10 +194,12 @@ static void *work(void *unused)
 
 int main(int argc, char **argv)
 {
-    if (argc != 4 && argc != 5) {
-        errx(2, "usage: slow_volume FILE BYTES MICROSECONDS [BANDWIDTH]");
+    if (argc < 4 || argc > 6) {
+        errx(2,
+             "usage: slow_volume FILE BYTES MICROSECONDS [BANDWIDTH [IOPS]]");
     }
-    bandwidth = argc == 5 ? strtoull(argv[4], NULL, 10) : 0;
+    bandwidth = argc > 4 ? strtoull(argv[4], NULL, 10) : 0;
+    iops = argc > 5 ? strtoull(argv[5], NULL, 10) : 0;
     read_us = write_us = strtol(argv[3], NULL, 10);
     volume_bytes = strtoull(argv[2], NULL, 10);
     memory = memfd_create("volume", 0);

@@ -179,6 +179,8 @@ PARTS = [
          "{python} tests/protocol/access_table.py --roles --build {build} --port {port}"),
     Part("rehearsal", CI, CLUSTER, "restarts, moves and a new disk cause no error in a client",
          REHEARSAL + " --short", root=True),
+    Part("rehearsal-wide", CI, CLUSTER, "the same with many quiet partitions and groups",
+         REHEARSAL + " --short --wide", root=True),
     Part("chaos-txn", CI, CLUSTER, "faults under a transactional workload",
          "{make} jepsen WORKLOAD=txn TIME=40 SEED=3 PACE=fast RATE=30"
          " NEMESIS=kill,pause,reset,rolling ARGS='--clients 2'", root=True),
@@ -284,6 +286,8 @@ PARTS = [
            root=True),
     Part("rehearsal-timed", ALL, BENCHMARK, "maintenance on half-loaded disks: no long wait",
          REHEARSAL, root=True),
+    Part("rehearsal-wide-timed", ALL, BENCHMARK, "the same with 3,000 partitions and 3,000 IOPS",
+         REHEARSAL + " --wide", root=True),
     fault("turn-test", "turns.py", "no request holds the event loop for long"),
     fault("memory-test", "memory.py", "resident memory stays within the stated bound"),
     fault("soak", "soak.py --binary {build}/flotilla",

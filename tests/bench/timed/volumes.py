@@ -27,7 +27,7 @@ def stop(server):
 
 
 @contextlib.contextmanager
-def volume(build, bandwidth=0, size=VOLUME_BYTES):
+def volume(build, bandwidth=0, size=VOLUME_BYTES, iops=0):
     """Yields a folder on an empty file system. Reads and writes share `bandwidth`, in bytes/s."""
     harness.expect(os.geteuid() == 0, "a slow volume needs root, to mount it")
     with contextlib.ExitStack() as stack:
@@ -41,7 +41,7 @@ def volume(build, bandwidth=0, size=VOLUME_BYTES):
         # In its own session, the server outlives Ctrl-C and can serve the unmount.
         server = subprocess.Popen(
             [Path(harness.ROOT, build, "bench", "slow_volume"), file, str(size),
-             str(plan.VOLUME_DELAY_US), str(bandwidth)],
+             str(plan.VOLUME_DELAY_US), str(bandwidth), str(iops)],
             stdout=subprocess.PIPE, start_new_session=True, preexec_fn=harness.die_with_parent)
         stack.callback(stop, server)
         harness.expect(server.stdout.readline(), "slow_volume did not start")

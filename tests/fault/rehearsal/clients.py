@@ -1,6 +1,6 @@
 """The rehearsal's librdkafka clients and light connections, each kind in a process of its own.
 
-    clients.py KIND BOOTSTRAP AUTHORITY_FILE AMOUNT
+    clients.py KIND BOOTSTRAP AUTHORITY_FILE AMOUNT [KEY=VALUE...]
 
 For each operation they print its kind, its start and its duration in ms, and any error. An error
 that only announces a new leader or coordinator is retried, and counts as waiting.
@@ -9,6 +9,7 @@ that only announces a new leader or coordinator is retried, and counts as waitin
 import asyncio
 import asyncio.sslproto
 import contextlib
+import functools
 import itertools
 import os
 import random
@@ -20,13 +21,25 @@ import threading
 import time
 from pathlib import Path
 
-from confluent_kafka import Consumer, KafkaError, KafkaException, Producer
+from confluent_kafka import (
+    Consumer,
+    ConsumerGroupTopicPartitions,
+    KafkaError,
+    KafkaException,
+    Producer,
+    TopicPartition,
+)
+from confluent_kafka.admin import AdminClient
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "harness"))
 from client_retries import checked  # noqa: E402
 
 PARTITIONS = 24  # of the topic `events`
 RECORD_BYTES = 50_000
+QUIET_PARTITIONS = 3  # of each quiet topic
+TRICKLE_S = 5  # between two records of a quiet partition
+COMMIT_S = 20  # between two commits of a quiet group
+COMMITTERS = 8
 PING_S = 20
 CONNECTS_PER_S = 50  # more would delay this process, which would count as waiting
 LEADER_CHANGES = {
@@ -63,16 +76,53 @@ def produce(settings, bytes_per_second):
     print("sent", sent, flush=True)
 
 
-def commit(consumer):
+def trickle(settings, topics):
+    """A small record for each quiet partition in turn. Its offset must be its number."""
+    producer = Producer(settings | {"enable.idempotence": True})
+    partitions = list(itertools.product(range(topics), range(QUIET_PARTITIONS)))
+    begun = time.time()
+    for sent in itertools.count():
+        number, at = divmod(sent, len(partitions))
+
+        def delivered(error, message, began=time.time(), number=number):  # noqa: B008
+            wrong = "" if message.offset() in (number, None) else "MISSING_OR_REPEATED_RECORD"
+            report("trickle", began, error.name() if error else wrong)
+
+        topic, partition = partitions[at]
+        producer.produce(f"quiet-{topic}", bytes(200), partition=partition, on_delivery=delivered)
+        while (left := begun + sent * TRICKLE_S / len(partitions) - time.time()) > 0:
+            producer.poll(max(left, 0.01))
+
+
+def commit(kind, call):
     began = time.time()
     while True:
         try:
-            checked(consumer.commit(asynchronous=False))
-            return report("commit", began)
+            checked(call())
+            return report(kind, began)
         except KafkaException as error:
             if error.args[0].code() not in LEADER_CHANGES:
-                return report("commit", began, error.args[0].name())
+                return report(kind, began, error.args[0].name())
         time.sleep(0.1)
+
+
+def groups(settings, count):
+    """Each quiet group commits an offset now and then."""
+    admin = AdminClient(settings)
+
+    def commit_for(group, offset):
+        request = ConsumerGroupTopicPartitions(group, [TopicPartition("quiet-0", 0, offset)])
+        return admin.alter_consumer_group_offsets([request])[group].result().topic_partitions
+
+    def run(first):
+        for offset in itertools.count():
+            for group in range(first, count, COMMITTERS):
+                commit("group-commit", functools.partial(commit_for, f"quiet-{group}", offset))
+                time.sleep(COMMIT_S * COMMITTERS / count)
+
+    for first in range(COMMITTERS):
+        threading.Thread(target=run, args=[first], daemon=True).start()
+    sys.stdin.read()
 
 
 def consume(settings, _):
@@ -92,7 +142,7 @@ def consume(settings, _):
             report("consume", m.timestamp()[1] / 1000, wrong)
             due[m.partition()] = number + 1
         if messages:
-            commit(consumer)
+            commit("commit", lambda: consumer.commit(asynchronous=False))
 
 
 def transact(settings, _):
@@ -148,9 +198,8 @@ def connect(settings, count):
 
 
 if __name__ == "__main__":
-    kind, bootstrap, authority, amount = sys.argv[1:]
-    # By default, librdkafka waits up to 10 s to reconnect to a restarted broker. Java waits 1 s.
-    common = {"reconnect.backoff.max.ms": 1000,
-              "bootstrap.servers": bootstrap, "security.protocol": "SSL",
-              "ssl.ca.location": authority, "log_level": 0}
-    {f.__name__: f for f in (produce, consume, transact, connect)}[kind](common, int(amount))
+    kind, bootstrap, authority, amount, *more = sys.argv[1:]
+    common = {"bootstrap.servers": bootstrap, "security.protocol": "SSL",
+              "ssl.ca.location": authority} | dict(setting.split("=") for setting in more)
+    clients = produce, consume, transact, connect, trickle, groups
+    {f.__name__: f for f in clients}[kind](common, int(amount))

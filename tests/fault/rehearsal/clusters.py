@@ -19,13 +19,13 @@ DEFINES = ["log.cleaner.backoff.ms=1000", "log.retention.ms=60000", "log.segment
 
 
 class Machines:
-    def __init__(self, build, stack, bandwidth):
-        self.build, self.stack, self.bandwidth = build, stack, bandwidth
+    def __init__(self, build, stack, bandwidth, iops):
+        self.build, self.stack, self.bandwidth, self.iops = build, stack, bandwidth, iops
         self.folders, self.cgroups = {}, {}
 
     def folder(self, node):
         if node not in self.folders:
-            volume = volumes.volume(self.build, self.bandwidth, VOLUME_BYTES)
+            volume = volumes.volume(self.build, self.bandwidth, VOLUME_BYTES, self.iops)
             self.folders[node] = self.stack.enter_context(volume)
         return self.folders[node]
 

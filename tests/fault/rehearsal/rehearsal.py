@@ -5,6 +5,9 @@ Three brokers have eight shards, 2 GiB of memory, TLS and capped disks, on which
 half the bandwidth. No client may see an error or a wrong record. Without --short, no request may
 wait over two seconds and no broker may be demoted; that needs an idle machine. The volumes and
 memory limits need root.
+
+With --wide, the cluster has one busy topic and thousands of quiet partitions and groups, on volumes
+with few IOPS. The clients keep their default reconnect delay, which is reported separately.
 """
 
 import argparse
@@ -34,10 +37,16 @@ from timed import machine, volumes  # noqa: E402
 
 MB = 1_000_000
 WAIT_LIMIT_MS = 2000
+START_LIMIT_S = 10
 QUIET_SHARE = 0.6
 DEVICES = "/dev/fuse", "/dev/loop-control"
 KINDS = {"produce", "consume", "commit", "transact", "light-connect",
          "java-produce", "java-consume", "java-commit", "java-transact"}
+WIDE_KINDS = {"trickle", "group-commit"}
+# By default, librdkafka waits up to 10 s to reconnect to a restarted broker. Java waits 1 s.
+QUICK_RECONNECTS = ["reconnect.backoff.max.ms=1000", "log_level=0"]
+LOGGED_RECONNECTS = ["debug=broker"]
+LOG_LINE = re.compile(r"%\d\|([\d.]+)\|\w+\|.*?\[thrd:(\S+)\]: (.*)")
 
 
 class Size(NamedTuple):
@@ -47,9 +56,15 @@ class Size(NamedTuple):
     seconds: int  # of undisturbed load, and of a broker's downtime
     history_mb: int
     warm_up_seconds: int = 0
+    timed: bool = True  # waits and demotions are judged
+    quiet_topics: int = 0  # with three partitions and two groups each
+    iops: int = 0  # no limit
 
 
-FULL, SHORT = Size(40 * MB, 6 * MB, 2000, 15, 120), Size(250 * MB, MB // 2, 50, 2, 6)
+FULL = Size(40 * MB, 6 * MB, 2000, 15, 120)
+SHORT = Size(250 * MB, MB // 2, 50, 2, 6, timed=False)
+WIDE = Size(125 * MB, 2 * MB, 50, 25, 120, quiet_topics=1000, iops=3000)
+WIDE_SHORT = SHORT._replace(disk=125 * MB, quiet_topics=100, iops=3000)
 # Kafka's handshakes would overload a small machine, and its JVMs compile for minutes.
 KAFKA = FULL._replace(connections=50, warm_up_seconds=180)
 
@@ -59,6 +74,7 @@ class Operation(NamedTuple):
     began: float  # ms since 1970
     ms: float
     error: str
+    client: int  # the process
 
 
 class Clients:
@@ -67,19 +83,51 @@ class Clients:
     def __init__(self, cluster, size):
         where = ",".join(map(cluster.tls_address, (1, 2, 3))), cluster.authority.file
         amounts = {"produce": size.load, "consume": 0, "transact": 0, "connect": size.connections}
-        commands = [[sys.executable, HERE / "clients.py", kind, *where, str(amount)]
+        self.kinds, settings = KINDS, QUICK_RECONNECTS
+        if size.quiet_topics:
+            amounts |= {"trickle": size.quiet_topics, "groups": 2 * size.quiet_topics}
+            self.kinds, settings = KINDS | WIDE_KINDS, LOGGED_RECONNECTS
+        commands = [[sys.executable, HERE / "clients.py", kind, *where, str(amount), *settings]
                     for kind, amount in amounts.items()] + [java(HERE / "Clients.java", *where)]
         self.operations, self.latest, self.sent = [], {}, None
+        self.reconnects = collections.defaultdict(list)  # {client: [(from, until), in ms]}
         self.processes = [subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                                           text=True, preexec_fn=die_with_parent)
+                                           stderr=subprocess.PIPE, text=True,
+                                           preexec_fn=die_with_parent)
                           for command in commands]
         for process in self.processes:
-            threading.Thread(target=self.collect, args=[process], daemon=True).start()
+            for collect in self.collect, self.collect_reconnects:
+                threading.Thread(target=collect, args=[process], daemon=True).start()
+
+    def collect_reconnects(self, process):
+        """Notes the last delay that librdkafka chose before each connection that succeeded."""
+        delays = {}
+        for line in process.stderr:
+            if not (logged := LOG_LINE.match(line)):
+                if not line.startswith("%"):
+                    sys.stderr.write(line)
+                continue
+            at, broker, text = float(logged[1]) * 1000, logged[2], logged[3]
+            if delay := re.search(r"Delaying next reconnect by (\d+)ms", text):
+                until_ms = at + int(delay[1])
+                # It logs the same delay again whenever it wakes up.
+                if broker not in delays or abs(delays[broker][1] - until_ms) > 50:
+                    delays[broker] = at, until_ms
+            elif text.endswith("-> UP") and broker in delays:
+                self.reconnects[process.pid].append(delays.pop(broker))
+
+    def reconnect_ms(self, operation):
+        """The part of an operation that its client spent in a delay that ended during it."""
+        ended = operation.began + operation.ms
+        return max((until_ms - max(since, operation.began)
+                    for since, until_ms in self.reconnects[operation.client]
+                    if operation.began < until_ms <= ended), default=0)
 
     def collect(self, process):
         for line in process.stdout:
             if match := re.fullmatch(r"(\S+) (\d+) (-?[\d.]+) ?(\S*)\n", line):
-                operation = Operation(match[1], float(match[2]), float(match[3]), match[4])
+                operation = Operation(match[1], float(match[2]), float(match[3]), match[4],
+                                      process.pid)
                 self.operations.append(operation)
                 self.latest[operation.kind] = operation.began
             elif line.startswith("sent "):
@@ -91,7 +139,7 @@ class Clients:
 
         def behind():
             expect(all(p.poll() is None for p in self.processes), "a client has exited")
-            return sorted(kind for kind in KINDS if kind not in self.latest or
+            return sorted(kind for kind in self.kinds if kind not in self.latest or
                           (self.latest[kind] < now and kind != "light-connect"))
 
         until(lambda: not behind(), lambda: f"these clients make no progress: {behind()}", 180)
@@ -142,6 +190,7 @@ class Disks:
 
 
 # ---- the operator's steps. Each may prepare, and then yields when its main work begins.
+# It may yield a remark at its end.
 
 
 def healthy(cluster):
@@ -173,6 +222,19 @@ def rolling_restart(cluster, _):
         cluster.stop_broker(node)
         cluster.start_broker(node)
         healthy(cluster)
+
+
+def start_after_a_kill(cluster, size):
+    write_history(cluster, size, "history")
+    cluster.end(3)
+    evict(cluster)
+    yield
+    began = time.time()
+    cluster.start_broker(3)
+    seconds = time.time() - began
+    healthy(cluster)
+    expect(not size.timed or seconds <= START_LIMIT_S, f"the start took {seconds:.0f} s")
+    yield f"ready after {seconds:.1f} s"
 
 
 def move(cluster, _):
@@ -221,6 +283,14 @@ def drain_broker(cluster, _):
 
 COMMON_STEPS = [undisturbed, restart_after_downtime, move, replay, compaction]
 STEPS = [*COMMON_STEPS, rolling_restart, replace_disk, add_broker, drain_broker]
+WIDE_STEPS = [undisturbed, restart_after_downtime, start_after_a_kill, rolling_restart,
+              replace_disk, add_broker, drain_broker]
+
+
+def write_history(cluster, size, topic):
+    count = size.history_mb * 100
+    lines = b"".join(b"%d:%s\n" % (i // 2, os.urandom(5000).hex().encode()) for i in range(count))
+    run(["kcat", "-P", "-K:", "-t", topic, "-b", cluster.bootstrap], 600, stdin=lines)
 
 
 def prepare(cluster, size):
@@ -232,10 +302,11 @@ def prepare(cluster, size):
     for address in cluster.bootstrap.split(","):  # Kafka's brokers learn of a topic later
         until(lambda a=address: b'"archive"' in run(["kcat", "-L", "-b", a]), lambda: "no archive")
     cluster.call("partition move archive --to 1")
-    count = size.history_mb * 100
-    lines = b"".join(b"%d:%s\n" % (i // 2, os.urandom(5000).hex().encode()) for i in range(count))
+    if size.quiet_topics:
+        quiet = " ".join(f"quiet-{i}" for i in range(size.quiet_topics))
+        cluster.call(f"topic create {quiet} -p 3 -r 3 -c retention.ms=604800000")
     for topic in "history", "archive":
-        run(["kcat", "-P", "-K:", "-t", topic, "-b", cluster.bootstrap], 600, stdin=lines)
+        write_history(cluster, size, topic)
     healthy(cluster)
     os.sync()
 
@@ -247,20 +318,24 @@ def measure(step, cluster, size, clients, disks):
     running = step(cluster, size)
     next(running)
     working = time.time()
-    next(running, None)
+    remark = next(running, None)
     ended = time.time()
     clients.wait_until_current()
     operations = [o for o in clients.operations if o.began + o.ms >= began * 1000]
     produced = sorted(o.ms for o in operations if o.kind == "produce" and o.began >= working * 1000)
-    longest = max(operations, key=lambda o: o.ms)
+    longest = max((o._replace(ms=o.ms - clients.reconnect_ms(o)) for o in operations),
+                  key=lambda o: o.ms)
+    reconnect_ms = max(map(clients.reconnect_ms, operations))
     errors = collections.Counter(f"{o.kind} {o.error}" for o in operations if o.error)
     demotions = cluster.demotions() - demotions
     row = (f"{ended - working:.0f} s; disk {disks.busiest(working, ended):.0%} busy;"
            f" produce p99 {produced[len(produced) * 99 // 100]:.0f} ms;"
            f" longest wait {longest.ms:.0f} ms ({longest.kind}); {demotions} demotions;"
            f" errors: {dict(errors) or 'none'}")
+    row += f"; longest reconnect delay {reconnect_ms:.0f} ms" if size.quiet_topics else ""
+    row += f"; {remark}" if remark else ""
     expect(not errors, row)
-    expect(size is SHORT or (longest.ms <= WAIT_LIMIT_MS and demotions == 0), row)
+    expect(not size.timed or (longest.ms <= WAIT_LIMIT_MS and demotions == 0), row)
     return row
 
 
@@ -273,7 +348,7 @@ def rehearse(report, cluster, size, steps):
         time.sleep(size.warm_up_seconds)
         until(lambda: disks.busiest(time.time() - 7, time.time()) < QUIET_SHARE,
               lambda: "the disks are still busy with the history", 180, 1)
-        until(lambda: size is SHORT or max(o.ms for o in clients.operations[-2000:]) < 1000,
+        until(lambda: not size.timed or max(o.ms for o in clients.operations[-2000:]) < 1000,
               lambda: "the brokers do not keep up with the load", 300, 1)  # a JVM starts slowly
         for step in steps:
             report.check(step.__name__.replace("_", " "), measure, step, cluster, size, clients,
@@ -282,19 +357,21 @@ def rehearse(report, cluster, size, steps):
 
 
 def main():
-    names = [step.__name__ for step in STEPS]
+    names = sorted({step.__name__ for step in STEPS + WIDE_STEPS})
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--build", default="build")
     parser.add_argument("--binary", help="the brokers' program, instead of the build's")
     parser.add_argument("--port", type=int, default=27600)
     parser.add_argument("--short", action="store_true", help="little data, and no limit on time")
     parser.add_argument("--step", action="append", choices=names, help="run only these steps")
-    parser.add_argument("--kafka", action="store_true", help="rehearse Kafka, for comparison")
+    shape = parser.add_mutually_exclusive_group()
+    shape.add_argument("--wide", action="store_true", help="thousands of quiet partitions")
+    shape.add_argument("--kafka", action="store_true", help="rehearse Kafka, for comparison")
     parser.add_argument("-D", "--define", action="append", default=[], metavar="KEY=VALUE",
                         help="a setting for the brokers")
     args = parser.parse_args()
     args.define += [TOLERATE_STALLS] if args.short and not args.kafka else []
-    steps = [step for step in (COMMON_STEPS if args.kafka else STEPS)
+    steps = [step for step in (COMMON_STEPS if args.kafka else WIDE_STEPS if args.wide else STEPS)
              if step.__name__ in (args.step or names)]
     if missing := [device for device in DEVICES if not os.access(device, os.W_OK)]:
         print(f"The volumes need {' and '.join(missing)}.")
@@ -305,7 +382,9 @@ def main():
     with contextlib.ExitStack() as stack:
         system = Kafka if args.kafka else Flotilla
         size = SHORT if args.short else KAFKA if args.kafka else FULL
-        with system(args, Machines(args.build, stack, size.disk)) as cluster:
+        if args.wide:
+            size = WIDE_SHORT if args.short else WIDE
+        with system(args, Machines(args.build, stack, size.disk, size.iops)) as cluster:
             rehearse(report, cluster, size, steps)
     return report.finish()
 
