@@ -718,6 +718,11 @@ void sim_node_set_wall_offset_ms(struct sim_node *node, int64_t offset_ms)
     node->wall_offset_ms = offset_ms;
 }
 
+uint64_t sim_node_paused_until(const struct sim_node *node)
+{
+    return node->paused_until_ns;
+}
+
 void sim_node_pause(struct sim_node *node, uint64_t until_ns)
 {
     /* Ending a pause early would let new events pass the postponed ones. */

@@ -126,6 +126,7 @@ void sim_on_fatal(struct sim *sim,
 /* Stops all turns of the node until then: a long pause (its disk and network
  * go on). */
 void sim_node_pause(struct sim_node *node, uint64_t until_ns);
+uint64_t sim_node_paused_until(const struct sim_node *node);
 
 /* ---- network ------------------------------------------------------------- */
 /* A listener is found by "name:port"; "localhost", "127.0.0.1" and "0.0.0.0"

@@ -225,6 +225,16 @@ static bool original_still_runs(const struct copies *c)
            sim_node_starts(c->original->node) == c->original_starts;
 }
 
+/* A clone waits in vain for a paused original, and then starts. One that was
+ * copied before its first metadata snapshot has no address to wait for. */
+static bool had_nothing_to_wait_for(const struct world *w)
+{
+    const struct copies *c = &w->copies;
+    return sim_node_paused_until(c->original->node) > sim_now_ns(w->sim) &&
+           image_broker(metadata_image(c->clone->metadata),
+                        c->clone->identity.node) == NULL;
+}
+
 static void judge_clone(struct world *w)
 {
     const struct copies *c = &w->copies;
@@ -232,7 +242,7 @@ static void judge_clone(struct world *w)
         return;
     }
     if (!c->clone->start_check.timed_out && original_still_runs(c) &&
-        !drainer_has(w, c->original->at)) {
+        !had_nothing_to_wait_for(w) && !drainer_has(w, c->original->at)) {
         sim_fail(w->sim, "the clone of b%d has not noticed its original",
                  c->original->at);
     }
