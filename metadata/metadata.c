@@ -162,19 +162,36 @@ static enum err load_batch(void *arg, const uint8_t *batch, size_t size)
     return apply_batch(m, m->snapshot.index, batch, size);
 }
 
+/* Takes `bytes`, and trims them because they are kept for long. */
+static void keep_snapshot_bytes(struct metadata *m, struct buffer *bytes)
+{
+    size_t size = 0;
+    uint8_t *data = buffer_take(bytes, &size);
+    ASSERT(size == m->snapshot.size + SNAPSHOT_HEAD);
+    buffer_free(&m->snapshot_bytes);
+    m->snapshot_bytes = (struct buffer){mem_realloc(data, size), size, size};
+}
+
 /* After a transfer the snapshot is in memory. Otherwise the broker is starting,
  * and may block. */
 static enum err load_snapshot(struct metadata *m)
 {
-    void *data = m->transfer.switched;
-    if (data == NULL) {
-        return snapshot_read(m->env, m->options.dir, &m->snapshot, load_batch,
-                             m);
+    size_t size = (size_t)m->snapshot.size + SNAPSHOT_HEAD;
+    struct buffer bytes = {0};
+    enum err e = ERR_OK;
+    if (m->transfer.switched != NULL) {
+        bytes = (struct buffer){m->transfer.switched, size, size};
+        m->transfer.switched = NULL;
+    } else {
+        e = snapshot_read(m->env, m->options.dir, &m->snapshot, &bytes);
     }
-    m->transfer.switched = NULL;
-    enum err e = snapshot_parse(data, (size_t)m->snapshot.size + SNAPSHOT_HEAD,
-                                &m->snapshot, load_batch, m);
-    mem_free(data);
+    if (e == ERR_OK) {
+        e = snapshot_parse(bytes.data, bytes.size, &m->snapshot, load_batch, m);
+    }
+    if (e == ERR_OK) {
+        keep_snapshot_bytes(m, &bytes);
+    }
+    buffer_free(&bytes);
     return e;
 }
 
@@ -423,6 +440,7 @@ static void sm_settled(void *sm, struct settle_job *job)
     if (job->status == ERR_OK && s->bytes.size > 0) {
         m->snapshot_before = m->snapshot;
         m->snapshot = s->ref;
+        keep_snapshot_bytes(m, &s->bytes);
         postpone_snapshot(m);
         old_snapshots_replaced(m);
     }
@@ -711,6 +729,7 @@ void metadata_free(struct metadata *m)
     formation_stop(m); /* a worker may still write what it decided */
     heartbeat_free(&m->heartbeat);
     image_free(m->image);
+    buffer_free(&m->snapshot_bytes);
     m->dead = true;
     metadata_destroy(m);
 }

@@ -49,6 +49,9 @@ struct metadata {
 
     struct levels levels; /* that this broker supports */
     struct snapshot_ref snapshot, snapshot_before; /* the two newest */
+    /* The file of `snapshot`, for restoring it (stored_files.h). The image
+     * cannot replace it, because it changes up to the end of a stop. */
+    struct buffer snapshot_bytes;
 
     /* Each of these is reached only through its module's functions. */
     struct calls calls;

@@ -40,21 +40,16 @@ bool startup_files_prepare(struct startup_files *f, const struct broker *b)
         return false;
     }
     f->identity = *metadata_stored_identity(b->metadata);
-    f->lacks_snapshot &=
-        f->checked_snapshot.v == metadata_snapshot_index(b->metadata).v;
-    if (f->lacks_snapshot) {
-        f->snapshot_status = metadata_remake_snapshot(b->metadata, &f->snapshot,
-                                                      &f->snapshot_ref);
-    }
+    f->lacks_snapshot =
+        f->lacks_snapshot &&
+        f->checked_snapshot.v == metadata_snapshot_index(b->metadata).v &&
+        metadata_copy_snapshot(b->metadata, &f->snapshot, &f->snapshot_ref);
     return f->lacks_identity || f->lacks_layout || f->lacks_list ||
            f->lacks_snapshot;
 }
 
 static void report(const struct broker *b, const char *what, enum err e)
 {
-    if (e == ERR_NOT_READY) {
-        return;
-    }
     log_error("disk",
               "%s in %s was deleted while the broker was running, and %s%s. "
               "Never delete files in a data directory",
@@ -79,10 +74,8 @@ static void write_missing(const struct startup_files *f, struct env *env,
     }
     if (f->lacks_snapshot) {
         report(b, "the metadata snapshot",
-               f->snapshot_status != ERR_OK
-                   ? f->snapshot_status
-                   : metadata_rewrite_snapshot(env, b->dir, &f->snapshot,
-                                               &f->snapshot_ref));
+               metadata_rewrite_snapshot(env, b->dir, &f->snapshot,
+                                         &f->snapshot_ref));
     }
 }
 

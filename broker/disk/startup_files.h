@@ -20,7 +20,6 @@ struct startup_files {
     struct identity identity;
     struct buffer snapshot;
     struct snapshot_ref snapshot_ref;
-    enum err snapshot_status;
 };
 
 /* Finds the missing files. `snapshot` is the result of metadata_snapshot_index.

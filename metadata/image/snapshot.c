@@ -245,9 +245,8 @@ enum err snapshot_parse(const uint8_t *data, size_t size,
     return e;
 }
 
-enum err snapshot_read(
-    struct env *env, const char *dir, const struct snapshot_ref *ref,
-    enum err (*each)(void *arg, const uint8_t *batch, size_t size), void *arg)
+enum err snapshot_read(struct env *env, const char *dir,
+                       const struct snapshot_ref *ref, struct buffer *bytes)
 {
     struct file_pair pair;
     pair_init(&pair, env, dir, ref);
@@ -263,9 +262,8 @@ enum err snapshot_read(
                  pair.paths[PAIR_ORIGINAL], err_text(original), err_text(copy));
         e = copy == ERR_NOT_FOUND ? original : copy;
     }
-    if (e == ERR_OK) {
-        e = snapshot_parse(pair.intact->data, pair.intact->size, ref, each,
-                           arg);
+    if (e == ERR_OK && bytes != NULL) {
+        buffer_append(bytes, pair.intact->data, pair.intact->size);
     }
     if (e == ERR_OK) {
         e = file_pair_repair(&pair);

@@ -55,12 +55,12 @@ MUST_USE enum err snapshot_remove_before(struct env *env, const char *dir,
 MUST_USE enum err snapshot_write_copy(struct env *env, const char *dir,
                                       const struct snapshot_ref *ref,
                                       const void *data);
-/* Reads the file `ref` names and gives each batch to `each`, after all of it
- * was checked. If either the file or its copy is unusable, rewrites it from the
- * other. ERR_CORRUPT, ERR_IO, ERR_NOT_FOUND. */
-MUST_USE enum err snapshot_read(
-    struct env *env, const char *dir, const struct snapshot_ref *ref,
-    enum err (*each)(void *arg, const uint8_t *batch, size_t size), void *arg);
+/* Verifies the file that `ref` names, and appends it to `bytes` unless that is
+ * NULL. If either the file or its copy is unusable, rewrites it from the other.
+ * ERR_CORRUPT, ERR_IO, ERR_NOT_FOUND. */
+MUST_USE enum err snapshot_read(struct env *env, const char *dir,
+                                const struct snapshot_ref *ref,
+                                struct buffer *bytes);
 /* Checks the bytes of a whole file against `ref` and gives each batch, unless
  * `each` is NULL. */
 MUST_USE enum err snapshot_parse(

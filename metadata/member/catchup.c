@@ -73,7 +73,7 @@ static enum err read_run(struct catchup_job *job)
     if (t->verify.index.v != 0) {
         /* This repairs the file from its copy. The receiver reports the rest.
          */
-        (void)!snapshot_read(t->env, t->dir, &t->verify, NULL, NULL);
+        (void)!snapshot_read(t->env, t->dir, &t->verify, NULL);
     }
     enum err e = env_file_open(t->env, t->path, ENV_FILE_READ, &file);
     if (e != ERR_OK) {

@@ -1,26 +1,23 @@
 #include "metadata/member/stored_files.h"
 
 #include "metadata/metadata_impl.h"
-#include "raft/recovery/divergence.h"
 
 log_index metadata_snapshot_index(const struct metadata *m)
 {
     return m->snapshot.index;
 }
 
-enum err metadata_remake_snapshot(const struct metadata *m,
-                                  struct buffer *bytes,
-                                  struct snapshot_ref *ref)
+bool metadata_copy_snapshot(const struct metadata *m, struct buffer *bytes,
+                            struct snapshot_ref *ref)
 {
-    if (image_version(m->image).v != m->snapshot.index.v) {
-        (void)group_flush_applied(m->group);
-        return ERR_NOT_READY;
+    const struct buffer *kept = &m->snapshot_bytes;
+    if (snapshot_parse(kept->data, kept->size, &m->snapshot, NULL, NULL) !=
+        ERR_OK) {
+        return false;
     }
-    snapshot_make(m->image, bytes, ref);
-    /* Another release may have written the same image with other bytes. */
-    return ref->crc == m->snapshot.crc && ref->size == m->snapshot.size
-               ? ERR_OK
-               : ERR_UNSUPPORTED;
+    buffer_append(bytes, kept->data, kept->size);
+    *ref = m->snapshot;
+    return true;
 }
 
 const struct identity *metadata_stored_identity(const struct metadata *m)

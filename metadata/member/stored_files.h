@@ -12,12 +12,10 @@ struct metadata;
 /* These run on shard 0. */
 /* The index of the snapshot that the checkpoint names; 0 if there is none. */
 log_index metadata_snapshot_index(const struct metadata *m);
-/* Encodes that snapshot again. The caller frees `bytes`, also after an error.
- * ERR_NOT_READY: the metadata has changed, so this has requested a flush, which
- * writes a newer snapshot. */
-MUST_USE enum err metadata_remake_snapshot(const struct metadata *m,
-                                           struct buffer *bytes,
-                                           struct snapshot_ref *ref);
+/* Copies that snapshot from memory. False if it could not be loaded. */
+MUST_USE bool metadata_copy_snapshot(const struct metadata *m,
+                                     struct buffer *bytes,
+                                     struct snapshot_ref *ref);
 const struct identity *metadata_stored_identity(const struct metadata *m);
 
 /* Writes the snapshot and its copy. Runs on a worker. */

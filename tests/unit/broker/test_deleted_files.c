@@ -3,6 +3,7 @@
 #include "broker/shard/shard.h"
 #include "partition/partition_impl.h"
 #include "partition/storage/removal/removal.h"
+#include "raft/host/settle.h"
 #include "tests/unit/support/share/share_world.h"
 
 enum harm { DELETE, REPLACE, TRUNCATE, REMOVE_TREE };
@@ -151,15 +152,39 @@ START_TEST(test_deleted_files__survive_among_large_batches)
 }
 END_TEST
 
-START_TEST(test_deleted_files__survive_an_immediate_clean_stop)
+static void stop_all(void)
 {
-    harm_all(&damages[_i]);
     for (int i = 0; i < WORLD_BROKERS; i++) {
         unit_broker_stop(&world.brokers[i]);
     }
     for (int i = 0; i < WORLD_BROKERS; i++) {
         WORLD_AWAIT(world.brokers[i].stopped);
         unit_broker_free(&world.brokers[i]);
+    }
+}
+
+START_TEST(test_deleted_files__survive_an_immediate_clean_stop)
+{
+    harm_all(&damages[_i]);
+    stop_all();
+    restart_and_expect(20);
+}
+END_TEST
+
+/* A stop that finds a flush in progress starts no other, so the checkpoint goes
+ * on naming a snapshot that is older than the metadata. */
+START_TEST(test_deleted_files__a_stop_restores_an_outdated_snapshot)
+{
+    world_set_topic("t", "retention.ms", "123456789");
+    harm_all(&(struct damage){"/metadata-", DELETE});
+    for (int i = 0; i < WORLD_BROKERS; i++) {
+        sim_disk_latency(world.brokers[i].node, 0, 400000000, 400000000);
+        flush_request_checkpoint(
+            broker_shard(world.brokers[i].broker, 0)->host);
+    }
+    stop_all();
+    for (int i = 0; i < WORLD_BROKERS; i++) {
+        sim_disk_latency(world.brokers[i].node, 0, 100000, 100000);
     }
     restart_and_expect(20);
 }
@@ -307,6 +332,7 @@ int main(void)
         DAMAGES);
     tcase_add_loop_test(c, test_deleted_files__survive_an_immediate_clean_stop,
                         0, DAMAGES_BEFORE_STOP);
+    tcase_add_test(c, test_deleted_files__a_stop_restores_an_outdated_snapshot);
     tcase_add_loop_test(c, test_deleted_files__survive_among_large_batches, 3,
                         6);
     tcase_add_loop_test(c, test_deleted_files__a_flush_waits_for_the_directory,
