@@ -28,7 +28,8 @@ class Worker:
             "bootstrap.servers": bootstrap, "group.id": group,
             "enable.auto.commit": False, "auto.offset.reset": "earliest",
             "isolation.level": "read_committed", "session.timeout.ms": 10000})
-        self.consumer.subscribe([source])
+        self.consumer.subscribe([source], on_assign=lambda consumer, assigned:
+                                consumer.assign([self.start_of(p) for p in assigned]))
         self.producer = self.new_producer()
 
     def new_producer(self):
@@ -79,13 +80,18 @@ class Worker:
             self.producer = self.new_producer()
         self.rewind()
 
+    def start_of(self, partition):
+        """Never a logical offset, such as the beginning. If librdkafka's query for
+        one is left waiting for a killed broker, it repeats that query after the
+        next seek, and then reads from the result instead."""
+        start = fetch_committed(self.consumer, partition)
+        start.offset = max(start.offset, 0)
+        return start
+
     def rewind(self):
         """To what is committed: what was read since is read again."""
         for assigned in self.consumer.assignment():
-            p = fetch_committed(self.consumer, assigned)
-            if p.offset < 0:
-                p.offset = ck.OFFSET_BEGINNING
-            self.consumer.seek(p)
+            self.consumer.seek(self.start_of(assigned))
 
 
 def main():
