@@ -1,6 +1,6 @@
 """The rehearsal's librdkafka clients and light connections, each kind in a process of its own.
 
-    clients.py KIND BOOTSTRAP AUTHORITY_FILE AMOUNT [KEY=VALUE...]
+    clients.py KIND BOOTSTRAP AUTHORITY_FILE AMOUNT[,AMOUNT] [KEY=VALUE...]
 
 For each operation they print its kind, its start and its duration in ms, and any error. An error
 that only announces a new leader or coordinator is retried, and counts as waiting.
@@ -76,10 +76,11 @@ def produce(settings, bytes_per_second):
     print("sent", sent, flush=True)
 
 
-def trickle(settings, topics):
+def trickle(settings, first_topic, topics):
     """A small record for each quiet partition in turn. Its offset must be its number."""
     producer = Producer(settings | {"enable.idempotence": True})
-    partitions = list(itertools.product(range(topics), range(QUIET_PARTITIONS)))
+    partitions = list(itertools.product(range(first_topic, first_topic + topics),
+                                        range(QUIET_PARTITIONS)))
     begun = time.time()
     for sent in itertools.count():
         number, at = divmod(sent, len(partitions))
@@ -202,4 +203,4 @@ if __name__ == "__main__":
     common = {"bootstrap.servers": bootstrap, "security.protocol": "SSL",
               "ssl.ca.location": authority} | dict(setting.split("=") for setting in more)
     clients = produce, consume, transact, connect, trickle, groups
-    {f.__name__: f for f in clients}[kind](common, int(amount))
+    {f.__name__: f for f in clients}[kind](common, *map(int, amount.split(",")))

@@ -43,6 +43,9 @@ DEVICES = "/dev/fuse", "/dev/loop-control"
 KINDS = {"produce", "consume", "commit", "transact", "light-connect",
          "java-produce", "java-consume", "java-commit", "java-transact"}
 WIDE_KINDS = {"trickle", "group-commit"}
+# An idempotent librdkafka producer sends one request for each partition, and five at a time to a
+# broker. One producer for all quiet topics would wait for its own queue.
+TOPICS_PER_PRODUCER = 100
 # By default, librdkafka waits up to 10 s to reconnect to a restarted broker. Java waits 1 s.
 QUICK_RECONNECTS = ["reconnect.backoff.max.ms=1000", "log_level=0"]
 LOGGED_RECONNECTS = ["debug=broker"]
@@ -82,13 +85,16 @@ class Clients:
 
     def __init__(self, cluster, size):
         where = ",".join(map(cluster.tls_address, (1, 2, 3))), cluster.authority.file
-        amounts = {"produce": size.load, "consume": 0, "transact": 0, "connect": size.connections}
+        amounts = [("produce", size.load), ("consume", 0), ("transact", 0),
+                   ("connect", size.connections)]
         self.kinds, settings = KINDS, QUICK_RECONNECTS
         if size.quiet_topics:
-            amounts |= {"trickle": size.quiet_topics, "groups": 2 * size.quiet_topics}
+            amounts += [("trickle", f"{first},{TOPICS_PER_PRODUCER}")
+                        for first in range(0, size.quiet_topics, TOPICS_PER_PRODUCER)]
+            amounts += [("groups", 2 * size.quiet_topics)]
             self.kinds, settings = KINDS | WIDE_KINDS, LOGGED_RECONNECTS
         commands = [[sys.executable, HERE / "clients.py", kind, *where, str(amount), *settings]
-                    for kind, amount in amounts.items()] + [java(HERE / "Clients.java", *where)]
+                    for kind, amount in amounts] + [java(HERE / "Clients.java", *where)]
         self.operations, self.latest, self.sent = [], {}, None
         self.reconnects = collections.defaultdict(list)  # {client: [(from, until), in ms]}
         self.processes = [subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
@@ -129,7 +135,7 @@ class Clients:
                 operation = Operation(match[1], float(match[2]), float(match[3]), match[4],
                                       process.pid)
                 self.operations.append(operation)
-                self.latest[operation.kind] = operation.began
+                self.latest[operation.kind, process.pid] = operation.began
             elif line.startswith("sent "):
                 self.sent = int(line.split()[1])
 
@@ -139,8 +145,10 @@ class Clients:
 
         def behind():
             expect(all(p.poll() is None for p in self.processes), "a client has exited")
-            return sorted(kind for kind in self.kinds if kind not in self.latest or
-                          (self.latest[kind] < now and kind != "light-connect"))
+            latest = [(kind, began) for (kind, _), began in list(self.latest.items())]
+            return sorted((self.kinds - {kind for kind, _ in latest}) |
+                          {kind for kind, began in latest
+                           if began < now and kind != "light-connect"})
 
         until(lambda: not behind(), lambda: f"these clients make no progress: {behind()}", 180)
 
