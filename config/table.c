@@ -1368,7 +1368,7 @@ const struct config_key config_broker_table[] = {
     STATIC("settle.interval.ms", INT, "2000", 10, 600000, NULL,
         "Time after which records are flushed from the write-ahead log to "
         "their segment. With over 32 active partitions on a disk, it is "
-        "multiplied by up to 30."),
+        "multiplied by up to 60."),
     STATIC("shards", INT, "0", 0, 256, NULL,
         "Number of threads that serve partitions. 0 keeps the data "
         "directory's number, or uses half of the cores for a new directory. "

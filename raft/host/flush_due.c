@@ -23,10 +23,11 @@
 #define BUFFER_EIGHTHS_DUE 4
 #define BUFFER_EIGHTHS_NEARLY_DUE 3
 
-/* The age at which a Raft group is due is one flush interval for every so many
- * active Raft groups on the disk, up to a maximum: by default one minute. */
-#define GROUPS_PER_INTERVAL 32
-#define AGE_INTERVALS_MAX 30
+/* A few active Raft groups on a disk are due after one flush interval. Further
+ * ones add intervals, up to a maximum: by default two minutes. */
+#define GROUPS_FEW 32
+#define GROUPS_PER_INTERVAL 16
+#define AGE_INTERVALS_MAX 60
 /* The budget of a disk: by default 50 flushes a second. */
 #define FLUSHES_PER_INTERVAL 100
 /* Raft groups that are flushed by age together. They share one syncfs and one
@@ -34,7 +35,7 @@
 #define BATCH_GROUPS 64
 /* At this age a Raft group no longer waits for the budget. That bounds the
  * length of the WAL, and so the time of a restart. */
-#define DEADLINE_MS 150000
+#define DEADLINE_MS 240000
 /* The same for a postponed flush. Until then, the WAL has the only copy. */
 #define POSTPONED_MS 600000
 
@@ -228,9 +229,10 @@ void flush_due_by_age(struct raft_host *host, const struct raft_disk *disk,
             oldest_ms = larger(oldest_ms, age_ms(g));
         }
     }
-    uint64_t due_ms = smaller(
-        larger(interval * n_active * shards / GROUPS_PER_INTERVAL, interval),
-        interval * AGE_INTERVALS_MAX);
+    uint64_t further = larger(n_active * shards, GROUPS_FEW) - GROUPS_FEW;
+    uint64_t due_ms =
+        smaller(interval + interval * further / GROUPS_PER_INTERVAL,
+                interval * AGE_INTERVALS_MAX);
     if (oldest_ms > 0 && oldest_ms >= due_ms) {
         uint64_t n = make_oldest_due(host, disk, due_ms / 2);
         *next_ms = now + interval * n * shards / FLUSHES_PER_INTERVAL;

@@ -285,9 +285,31 @@ static void look_at_disks(struct raft_host *host)
 
 /* ---- the tick ------------------------------------------------------------ */
 
-/* With this many dirty Raft groups, only every few ticks visit them. */
-#define MANY_DIRTY 512
-#define MANY_TICKS 5
+/* The more Raft groups are dirty, the more rarely they are visited, unless the
+ * WAL takes enough bytes to pay for the visit. */
+#define VISIT_GROUPS_PER_TICK 64
+#define VISIT_TICKS_MAX 10
+#define VISIT_BYTES_PER_GROUP ((uint64_t)4 << 10)
+
+static uint64_t logged_bytes(const struct raft_host *host)
+{
+    struct wal_stats stats;
+
+    if (host->wal == NULL)
+        return 0;
+    wal_stats(host->wal, &stats);
+    return stats.bytes_written + stats.bytes_bypassed;
+}
+
+static bool visit_is_due(const struct raft_host *host)
+{
+    uint32_t n = host->lists[LIST_DIRTY].n;
+
+    return host->flush.wanted || host->flush.ticks >= VISIT_TICKS_MAX ||
+           host->flush.ticks > n / VISIT_GROUPS_PER_TICK ||
+           logged_bytes(host) - host->flush.visited_bytes >=
+               n * VISIT_BYTES_PER_GROUP;
+}
 
 /* What settling all that this group's log holds will write. */
 static uint64_t owed_bytes(const struct group *g)
@@ -310,10 +332,11 @@ void settle_tick(struct raft_host *host)
     uint64_t owed = host->uncommitted;
 
     look_at_disks(host);
-    /* Time passes slowly for many; who wants to be settled does not wait. */
-    if (dirty->n > MANY_DIRTY && !host->flush.wanted &&
-        ++host->flush.ticks % MANY_TICKS != 0)
+    host->flush.ticks++;
+    if (!visit_is_due(host))
         return;
+    host->flush.ticks = 0;
+    host->flush.visited_bytes = logged_bytes(host);
     host->flush.wanted = false;
     group_list_sift(host, LIST_DIRTY, stays_dirty);
     host->flush.owed = owed;
@@ -423,14 +446,6 @@ static bool may_retry(struct raft_host *host, const struct raft_disk *disk,
     if (host->flush.missing_until_ms == 0 || wal_watch_is_failing(host->wal))
         host->flush.missing_until_ms = now + MISSING_MS;
     return now < host->flush.missing_until_ms || wal_watch_is_busy(host->wal);
-}
-
-static uint64_t logged_bytes(const struct raft_host *host)
-{
-    struct wal_stats stats;
-
-    wal_stats(host->wal, &stats);
-    return stats.bytes_written + stats.bytes_bypassed;
 }
 
 /* The scheduler that the round's next batch waits for, or NULL. */

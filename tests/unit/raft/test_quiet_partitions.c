@@ -48,13 +48,13 @@ static void trickle(int partitions, int seconds)
 
 START_TEST(test_quiet__flushes_do_not_grow_with_the_partitions)
 {
-    const int partitions = _i == 0 ? 100 : 1000, seconds = 180;
+    const int partitions = _i == 0 ? 100 : 1000, seconds = 240;
     begin(partitions, "");
     trickle(partitions, seconds);
     ck_assert_uint_ge(flushes.count, (uint64_t)partitions);
-    ck_assert_uint_le(flushes.count, 17 * (uint64_t)seconds);
+    ck_assert_uint_le(flushes.count, 10 * (uint64_t)seconds);
     ck_assert_uint_le(flushes.most_in_a_second, 64);
-    ck_assert_uint_le(flushes.oldest_ms, _i == 0 ? 10000 : 85000);
+    ck_assert_uint_le(flushes.oldest_ms, _i == 0 ? 15000 : 145000);
 }
 END_TEST
 
