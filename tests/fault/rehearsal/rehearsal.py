@@ -152,6 +152,10 @@ class Clients:
 
         until(lambda: not behind(), lambda: f"these clients make no progress: {behind()}", 180)
 
+    def longest_recent_ms(self):
+        since = time.time() * 1000 - 3000
+        return max(o.ms for o in self.operations if o.began + o.ms >= since)
+
     def check_all_read(self):
         def count(kind):
             return sum(o.kind == kind and not o.error for o in self.operations)
@@ -356,7 +360,8 @@ def rehearse(report, cluster, size, steps):
         time.sleep(size.warm_up_seconds)
         until(lambda: disks.busiest(time.time() - 7, time.time()) < QUIET_SHARE,
               lambda: "the disks are still busy with the history", 180, 1)
-        until(lambda: not size.timed or max(o.ms for o in clients.operations[-2000:]) < 1000,
+        clients.wait_until_current()
+        until(lambda: not size.timed or clients.longest_recent_ms() < 1000,
               lambda: "the brokers do not keep up with the load", 300, 1)  # a JVM starts slowly
         for step in steps:
             report.check(step.__name__.replace("_", " "), measure, step, cluster, size, clients,
