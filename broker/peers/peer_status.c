@@ -540,7 +540,9 @@ static void source_tick(struct env_timer *timer)
     struct broker_shard *s = teller->shard;
     uint64_t version =
         raft_host_lagging_version(s->host) + shard_offline_version(s);
-    bool recovering = raft_host_is_recovering(s->host);
+    /* Leadership must not return to a broker that has closed its listeners. */
+    bool recovering = raft_host_is_recovering(s->host) ||
+                      (s->index == 0 && s->broker->stopping);
     if (!teller->told || teller->version != version ||
         teller->recovering != recovering ||
         teller->full != shard_full_report(s, NULL)) {

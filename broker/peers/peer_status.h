@@ -67,7 +67,7 @@ struct peer_report {
     bool diverged; /* it has files that were set aside (disk/diverged.h) */
     bool uses_store;  /* its latest check of the object store has passed */
     bool lacks_store; /* health_lacks_store */
-    bool recovering;  /* raft_host_is_recovering on one of its shards */
+    bool recovering;  /* raft_host_is_recovering on a shard, or it stops */
 };
 /* Frees the contents of the report, but not the struct itself. */
 void peer_report_free(struct peer_report *word);

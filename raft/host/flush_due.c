@@ -33,6 +33,9 @@
 /* Raft groups that are flushed by age together. They share one syncfs and one
  * checkpoint. */
 #define BATCH_GROUPS 64
+/* A stop flushes this many Raft groups with few records, and leaves the others
+ * in the WAL. */
+#define STOP_GROUPS 256
 /* At this age a Raft group no longer waits for the budget. That bounds the
  * length of the WAL, and so the time of a restart. */
 #define DEADLINE_MS 240000
@@ -273,13 +276,30 @@ void flush_for_wal(struct group *g)
     settle_check(g);
 }
 
-void flush_all_content(struct raft_host *host)
+static void flush_first(struct raft_host *host, uint64_t n)
 {
-    for (uint32_t i = 0; i < host->n_groups; i++) {
+    for (uint32_t i = 0; i < host->n_groups && n > 0; i++) {
         if (has_content(host->groups[i])) {
             make_due(host->groups[i]);
+            n--;
         }
     }
+}
+
+void flush_all_content(struct raft_host *host)
+{
+    flush_first(host, host->n_groups);
+}
+
+void flush_for_stop(struct raft_host *host)
+{
+    uint64_t shards = larger(host->options.n_shards, 1);
+    struct group *metadata = raft_host_find(host, &GROUP_METADATA);
+    if (metadata != NULL && has_content(metadata)) {
+        make_due(metadata);
+    }
+    flush_due_soon(host);
+    flush_first(host, (STOP_GROUPS + shards - 1) / shards);
 }
 
 void group_flush_within(struct group *g, uint64_t ms)

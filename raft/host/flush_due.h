@@ -39,6 +39,8 @@ void flush_for_window(struct group *group);
 void flush_for_wal(struct group *group);
 /* Makes every Raft group due that has more than no-ops to flush. */
 void flush_all_content(struct raft_host *host);
+/* The same, but for so few that a stop stays short. */
+void flush_for_stop(struct raft_host *host);
 
 /* ---- for settle.c -------------------------------------------------------- */
 uint64_t flush_pending_bytes(const struct group *group);

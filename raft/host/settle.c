@@ -1167,7 +1167,7 @@ void settle_now(struct raft_host *host)
                                                   wal_watch_is_busy(host->wal));
     if (host->flush.postponed)
         return;
-    flush_all_content(host);
+    flush_for_stop(host);
     if (host->wal != NULL &&
         (host->lists[LIST_DUE].n > 0 || needs_checkpoint(host)))
         lanes_poll(host, true);

@@ -107,7 +107,7 @@ void settle_free(struct raft_host *host);
  * previous process's fsync failed, that checkpoint may exist only in the page
  * cache. */
 MUST_USE enum err settle_checkpoint_again(struct raft_host *host);
-/* Begins a flush round now, even if no Raft group is due. */
+/* Begins the last flush round of a stop. */
 void settle_now(struct raft_host *host);
 
 #endif

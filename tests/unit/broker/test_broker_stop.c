@@ -6,6 +6,8 @@
 #include "base/mem.h"
 #include "broker/shard/shard.h"
 #include "metadata/metadata_impl.h"
+#include "raft/host/broker_status.h"
+#include "raft/host/settle.h"
 #include "tests/unit/support/unit_broker.h"
 
 #define BROKERS 3
@@ -149,6 +151,43 @@ START_TEST(test_broker_stop__right_after_forming)
 }
 END_TEST
 
+static bool knows_leader(const struct unit_broker *b, node_id leader)
+{
+    for (unsigned i = 0; i < SHARDS; i++) {
+        if (raft_host_is_led_by(broker_shard(b->broker, i)->host, leader)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void request_checkpoints(const struct unit_broker *b)
+{
+    for (unsigned i = 0; i < SHARDS; i++) {
+        flush_request_checkpoint(broker_shard(b->broker, i)->host);
+    }
+}
+
+/* Its Raft groups still respond during the last flush, and are preferred. */
+START_TEST(test_broker_stop__a_slow_stop_gets_no_leadership_back)
+{
+    begin(1);
+    unit_broker_create(sim, &units[0], "t", PARTITIONS);
+    sim_run_for(sim, 10 * SIM_S);
+    ck_assert(knows_leader(&units[1], 1));
+    sim_disk_delay(units[0].node, false, SIM_DISK_NAME, 4 * SIM_S);
+    request_checkpoints(&units[0]);
+    unit_broker_stop(&units[0]);
+    sim_run_for(sim, SIM_S);
+    for (int i = 0; i < 50; i++) {
+        ck_assert(!units[0].stopped);
+        ck_assert(!knows_leader(&units[1], 1));
+        sim_run_for(sim, 100 * SIM_MS);
+    }
+    sim_free(sim);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("broker_stop");
@@ -157,6 +196,7 @@ int main(void)
     tcase_add_test(c, test_broker_stop__topic_is_deleted_meanwhile);
     tcase_add_test(c, test_broker_stop__all_at_once);
     tcase_add_test(c, test_broker_stop__right_after_forming);
+    tcase_add_test(c, test_broker_stop__a_slow_stop_gets_no_leadership_back);
     suite_add_tcase(suite, c);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -182,6 +182,36 @@ START_TEST(test_quiet__a_busy_neighbour_causes_no_flushes)
 }
 END_TEST
 
+/* Returns the writes of the stop. */
+static uint64_t stop_and_restart(int partitions)
+{
+    int64_t end_offset = 2;
+    begin(partitions, "settle.interval.ms=60000\n");
+    produce(partitions, 200);
+    uint64_t writes = sim_disk_ops(broker.node, SIM_DISK_WRITE);
+    unit_broker_stop(&broker);
+    ck_assert(
+        sim_run_while_not(sim, unit_broker_is_stopped, &broker, 9 * SIM_S));
+    writes = sim_disk_ops(broker.node, SIM_DISK_WRITE) - writes;
+    unit_broker_free(&broker);
+    sim_node_crash(broker.node, SIM_DROP_ALL);
+    broker.ready = false;
+    sim_node_restart(broker.node);
+    first_partition = partitions;
+    ck_assert(sim_run_while_not(sim, unit_broker_is_ready, &broker, 9 * SIM_S));
+    ck_assert(sim_run_while_not(sim, all_have_offset, &end_offset, 9 * SIM_S));
+    first_partition = 0;
+    return writes;
+}
+
+START_TEST(test_quiet__a_stop_does_not_grow_with_the_partitions)
+{
+    uint64_t few = stop_and_restart(300);
+    end();
+    ck_assert_uint_le(stop_and_restart(3000), few + few / 4);
+}
+END_TEST
+
 static uint64_t bytes_for_a_load(int empty_partitions)
 {
     begin(1 + empty_partitions, "");
@@ -216,6 +246,7 @@ int main(void)
                         2);
     tcase_add_test(c, test_quiet__idle_partitions_add_little_to_a_load);
     tcase_add_test(c, test_quiet__erasure_of_many_partitions_is_on_time);
+    tcase_add_test(c, test_quiet__a_stop_does_not_grow_with_the_partitions);
     suite_add_tcase(suite, c);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
