@@ -40,6 +40,7 @@ QUIET_PARTITIONS = 3  # of each quiet topic
 TRICKLE_S = 5  # between two records of a quiet partition
 COMMIT_S = 20  # between two commits of a quiet group
 COMMITTERS = 8
+UNSENT_S = 1
 PING_S = 20
 CONNECTS_PER_S = 50  # more would delay this process, which would count as waiting
 LEADER_CHANGES = {
@@ -113,7 +114,12 @@ def groups(settings, count):
 
     def commit_for(group, offset):
         request = ConsumerGroupTopicPartitions(group, [TopicPartition("quiet-0", 0, offset)])
-        return admin.alter_consumer_group_offsets([request])[group].result().topic_partitions
+        # After a coordinator has moved, librdkafka may not send the request until some other
+        # connection changes. It is then repeated, and all attempts count as waiting.
+        while True:
+            result = admin.alter_consumer_group_offsets([request])[group]
+            with contextlib.suppress(TimeoutError):
+                return result.result(UNSENT_S).topic_partitions
 
     def run(first):
         for offset in itertools.count():

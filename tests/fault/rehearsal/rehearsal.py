@@ -148,7 +148,7 @@ class Clients:
             latest = [(kind, began) for (kind, _), began in list(self.latest.items())]
             return sorted((self.kinds - {kind for kind, _ in latest}) |
                           {kind for kind, began in latest
-                           if began < now and kind != "light-connect"})
+                           if began < now and not kind.startswith("light-")})
 
         until(lambda: not behind(), lambda: f"these clients make no progress: {behind()}", 180)
 
