@@ -67,6 +67,11 @@ static int64_t move_cost(const struct decide *d, const struct partition_id *id)
     return cost > least ? cost : least;
 }
 
+bool decide_move_is_small(const struct decide *d, const struct partition_id *id)
+{
+    return move_cost(d, id) == LIMIT_MOVE_BYTES / LIMIT_SMALL_MOVES;
+}
+
 void decide_start_move(struct decide *d, const struct image_topic *topic,
                        int32_t partition, const struct image_partition *to,
                        int64_t *room)

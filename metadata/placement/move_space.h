@@ -20,6 +20,9 @@ int64_t decide_replica_size(struct decide *d, const struct image_topic *topic,
 int64_t decide_move_room(const struct decide *d,
                          bool (*counts)(const struct decide *d,
                                         const struct image_partition *p));
+/* Whether the partition is known to take the smallest share of that room. */
+bool decide_move_is_small(const struct decide *d,
+                          const struct partition_id *id);
 /* Starts an automatic move, and takes its share from `room`, which must be
  * positive. Sets d->needs_sizes if the reports are stale. */
 void decide_start_move(struct decide *d, const struct image_topic *topic,

@@ -277,15 +277,28 @@ static bool needs_restore(const struct decide *d,
     return false;
 }
 
+/* Consumers depend on __consumer_offsets. Small partitions all take seconds,
+ * and would otherwise wait for hours behind large ones. */
+enum restore_pass { PASS_INTERNAL, PASS_SMALL, PASS_LARGE, PASSES };
+
+static enum restore_pass pass_of(const struct decide *d,
+                                 const struct image_topic *topic,
+                                 const struct partition_id *id)
+{
+    return topic->internal               ? PASS_INTERNAL
+           : decide_move_is_small(d, id) ? PASS_SMALL
+                                         : PASS_LARGE;
+}
+
 static void restore_topic(struct decide *d, const struct image_topic *topic,
-                          int64_t *room)
+                          enum restore_pass pass, int64_t *room)
 {
     struct image_partition *wanted = decide_wanted(d, topic);
     for (int32_t i = 0; *room > 0 && i < topic->n_partitions; i++) {
         const struct partition_id id = {.topic = topic->id, .partition = i};
         /* Skip the majority check during a move: not all listed replicas vote
          * then, so the check could fail wrongly. */
-        if (needs_restore(d, &wanted[i]) &&
+        if (needs_restore(d, &wanted[i]) && pass_of(d, topic, &id) == pass &&
             (image_move(d->image, &id) != NULL ||
              decide_can_move(d, &topic->partitions[i]))) {
             decide_start_move(d, topic, i, &wanted[i], room);
@@ -306,8 +319,6 @@ static bool any_replaced(const struct image *image)
     return false;
 }
 
-/* Restores internal topics first, because consumers depend on
- * __consumer_offsets. */
 void decide_restore(struct decide *d)
 {
     const struct image_topic *const *topics;
@@ -317,10 +328,10 @@ void decide_restore(struct decide *d)
         return;
     }
     int64_t room = decide_move_room(d, NULL);
-    for (int pass = 0; pass < 2; pass++) {
+    for (enum restore_pass pass = PASS_INTERNAL; pass < PASSES; pass++) {
         for (int i = 0; i < n && room > 0; i++) {
-            if (topics[i]->internal == (pass == 0)) {
-                restore_topic(d, topics[i], &room);
+            if (topics[i]->internal == (pass == PASS_INTERNAL)) {
+                restore_topic(d, topics[i], pass, &room);
             }
         }
     }

@@ -311,6 +311,22 @@ static bool has_allowance(const struct group *g)
            !is_strictly_limited(g);
 }
 
+/* Whether it is one of possibly thousands that cost little each. */
+static bool is_minor(const struct transfer *t)
+{
+    uint64_t left, all;
+
+    group_catchup_progress(t->g, &left, &all);
+    return all <= CATCHUP_SMALL_BYTES && !is_urgent(t->g);
+}
+
+/* Small transfers take their turn at the rate limit together. Alone, each of
+ * their short ranges would wait for the long ones of every other shard. */
+static bool shares_turn(const struct group *g)
+{
+    return is_minor(g->catchup.transfer) && !is_strictly_limited(g);
+}
+
 /* Whether a range may be in flight, and the limits on moves allow it. */
 static bool may_fetch(const struct group *g)
 {
@@ -332,7 +348,8 @@ static bool may_fetch(const struct group *g)
         !rate_limit_is_paid(limits->throttled, now, c->throttled_ticket))
         return false;
     if (has_allowance(g) ||
-        rate_limit_is_paid(limits->all, now, c->move_ticket))
+        rate_limit_is_paid(limits->all, now,
+                           shares_turn(g) ? c->small_ticket : c->move_ticket))
         return true;
     limits->reached = true;
     return false;
@@ -348,10 +365,20 @@ static void charge_range(const struct group *g, uint32_t size)
     if (limits != NULL && is_throttled(g))
         c->throttled_ticket = rate_limit_charge(limits->throttled, now, size);
     t->deficit -= size < t->deficit ? size : t->deficit;
-    if (has_allowance(g))
+    if (has_allowance(g)) {
         t->allowance -= size;
-    else if (limits != NULL && is_newcomer(g))
-        c->move_ticket = rate_limit_charge(limits->all, now, size);
+        return;
+    }
+    if (limits == NULL || !is_newcomer(g))
+        return;
+    uint64_t ticket = rate_limit_charge(limits->all, now, size);
+
+    if (!shares_turn(g)) {
+        c->move_ticket = ticket;
+    } else if ((c->small_bytes += size) >= CATCHUP_RANGE_MAX) {
+        c->small_ticket = ticket;
+        c->small_bytes = 0;
+    }
 }
 
 void raft_host_pause_newcomers(struct raft_host *host, bool paused)
@@ -572,15 +599,6 @@ static bool config_take(struct transfer *t, const uint8_t *body, size_t size)
     t->config.data = mem_alloc(n);
     memcpy(t->config.data, body + CATCHUP_ANSWER_HEAD, n);
     return true;
-}
-
-/* Whether it is one of possibly thousands that cost little each. */
-static bool is_minor(const struct transfer *t)
-{
-    uint64_t left, all;
-
-    group_catchup_progress(t->g, &left, &all);
-    return all <= CATCHUP_SMALL_BYTES && !is_urgent(t->g);
 }
 
 static void gather(struct transfer *t)

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "metadata/controller/decide.h"
+#include "metadata/disks/disk_report.h"
 #include "metadata/image/record.h"
 #include "metadata/limits.h"
 #include "metadata/placement/replace_disk.h"
@@ -132,10 +133,13 @@ static int64_t join(node_id node, uint8_t directory)
     return answer.first_id;
 }
 
+static struct cluster_disks *disks;
+
 static void restore(void)
 {
     struct decide d;
     decide_init(&d, image, &prng);
+    d.disks = disks;
     decide_restore(&d);
     if (d.records.size > 0) {
         apply(&d.records);
@@ -352,6 +356,34 @@ START_TEST(test_restore__gives_new_ids)
     }
     restore(); /* starts no further moves */
     ck_assert_int_eq(image_moves(image, &moves), 6);
+}
+END_TEST
+
+START_TEST(test_restore__starts_small_partitions_before_large_ones)
+{
+    enum { LARGE = 2 * LIMIT_LARGE_MOVES, SMALL = 100 };
+    static struct cluster_disks reported;
+    struct replica_size sizes[LARGE];
+    const struct image_move *const *moves;
+    create("a", LARGE, 3);
+    create("b", SMALL, 3);
+    for (int i = 0; i < LARGE; i++) {
+        sizes[i] = (struct replica_size){{image_topic(image, "a", 1)->id, i},
+                                         1 << 30};
+    }
+    for (node_id node = 1; node <= 3; node++) {
+        reported.brokers[reported.n++] = (struct broker_disks){
+            .node = node,
+            .has_sizes = true,
+            .report = {.n_replicas = LARGE, .replicas = sizes}};
+    }
+    disks = &reported;
+    put_broker(2, 2, false);
+    ck_assert_int_eq(set(2, "once"), KAFKA_NONE);
+    ck_assert_int_gt(join(2, 9), 0);
+    put_broker(2, 9, true);
+    restore();
+    ck_assert_int_eq(image_moves(image, &moves), SMALL + LIMIT_LARGE_MOVES - 1);
 }
 END_TEST
 
@@ -630,6 +662,7 @@ int main(void)
     tcase_add_test(t, test_replace__of_who_joined_and_has_nothing);
     tcase_add_test(t, test_replace__reuses_an_id_when_no_new_one_may_join);
     tcase_add_test(t, test_restore__gives_new_ids);
+    tcase_add_test(t, test_restore__starts_small_partitions_before_large_ones);
     tcase_add_test(t, test_recover__is_refused_while_others_may_come_back);
     tcase_add_test(t, test_recover__of_none);
     tcase_add_test(t, test_recover__of_several);

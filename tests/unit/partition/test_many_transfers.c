@@ -256,6 +256,36 @@ START_TEST(test_many_transfers__a_replaced_disk_fills_at_once)
 }
 END_TEST
 
+/* Keeps the copy rate as low as busy producers would, and uses it as another
+ * shard with a large replica would. */
+static bool has_copied_beside_a_large_replica(void *n)
+{
+    static uint64_t ticket;
+    const struct broker *b = units[TARGET].broker;
+    uint64_t now = env_now_ms(b->env);
+    rate_limit_set(b->move_limits.all, now, 4 << 20);
+    if (rate_limit_is_paid(b->move_limits.all, now, ticket)) {
+        ticket = rate_limit_charge(b->move_limits.all, now, CATCHUP_RANGE_MAX);
+    }
+    return has_copied(n);
+}
+
+START_TEST(test_many_transfers__small_ones_get_their_share_of_the_rate)
+{
+    int n = 300;
+    begin(n);
+    kill_target();
+    sim_disk_wipe(units[TARGET].node);
+    sim_node_restart(units[TARGET].node);
+    sim_on_log(sim, on_log, units[TARGET].node);
+    await_ready(TARGET);
+    ck_assert(sim_run_while_not(sim, has_copied_beside_a_large_replica, &n,
+                                10 * SIM_S));
+    expect_records(TARGET, 1);
+    sim_free(sim);
+}
+END_TEST
+
 /* The automatic balance gives it a quarter of all replicas. */
 START_TEST(test_many_transfers__an_added_broker_fills_at_once)
 {
@@ -312,6 +342,7 @@ int main(void)
                         0, 2);
     tcase_add_loop_test(
         tc, test_many_transfers__a_drained_broker_empties_at_once, 0, 2);
+    tcase_add_test(tc, test_many_transfers__small_ones_get_their_share_of_the_rate);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
