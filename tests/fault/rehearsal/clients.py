@@ -37,7 +37,7 @@ from client_retries import checked  # noqa: E402
 PARTITIONS = 24  # of the topic `events`
 RECORD_BYTES = 50_000
 QUIET_PARTITIONS = 3  # of each quiet topic
-TRICKLE_S = 5  # between two records of a quiet partition
+TRICKLE_S = 15  # between two records of a quiet partition
 COMMIT_S = 20  # between two commits of a quiet group
 COMMITTERS = 8
 UNSENT_S = 1
