@@ -47,8 +47,8 @@ struct host_flush {
     uint64_t missing_until_ms;
     uint32_t ticks;         /* since the dirty Raft groups were visited */
     uint64_t visited_bytes; /* that the WAL had taken by then */
-    bool wanted;    /* some Raft group needs a flush */
-    bool postponed; /* settle_now waits for the WAL's bypass or check */
+    bool wanted;            /* some Raft group needs a flush */
+    bool postponed;         /* settle_now waits for the WAL's bypass or check */
 };
 
 /* Whether the Raft group is part of a running flush round. */

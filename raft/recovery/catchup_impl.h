@@ -57,7 +57,7 @@ struct host_catchup {
     bool paused; /* no new replicas are added */
     /* The tickets of the last ranges of new replicas (move_limits.h). */
     uint64_t move_ticket, throttled_ticket, small_ticket;
-    uint32_t small_bytes; /* of small transfers, since their ticket */
+    uint32_t small_bytes;         /* of small transfers, since their ticket */
     uint64_t recovering_until_ms; /* raft_host_is_recovering */
     uint64_t offer_ms; /* when the leaders next repeat their offers */
     uint64_t

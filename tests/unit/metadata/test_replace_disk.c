@@ -368,8 +368,8 @@ START_TEST(test_restore__starts_small_partitions_before_large_ones)
     create("a", LARGE, 3);
     create("b", SMALL, 3);
     for (int i = 0; i < LARGE; i++) {
-        sizes[i] = (struct replica_size){{image_topic(image, "a", 1)->id, i},
-                                         1 << 30};
+        sizes[i] =
+            (struct replica_size){{image_topic(image, "a", 1)->id, i}, 1 << 30};
     }
     for (node_id node = 1; node <= 3; node++) {
         reported.brokers[reported.n++] = (struct broker_disks){

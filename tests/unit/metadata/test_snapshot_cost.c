@@ -350,13 +350,16 @@ static void delete_snapshot(struct env *env, void *arg)
     ck_assert_int_eq(env_file_unlink(env, path), ERR_OK);
 }
 
-START_TEST(test_deleted_snapshot__is_replaced_at_once)
+START_TEST(test_deleted_snapshot__is_restored_at_once)
 {
+    char path[LIMIT_PATH];
     begin(N, "");
     set_retention(0, "-1");
     sim_node_call(units[0].node, 0, delete_snapshot, NULL);
     sim_run_for(sim, 4 * PAUSE);
-    ck_assert_uint_eq(snapshot_index(0), image_version(image_of(0)).v);
+    ck_assert_uint_lt(snapshot_index(0), image_version(image_of(0)).v);
+    snapshot_path("/data", (log_index){snapshot_index(0)}, path);
+    ck_assert_int_gt(sim_disk_durable(units[0].node, path, NULL), 0);
     end();
 }
 END_TEST
@@ -373,7 +376,7 @@ int main(void)
     tcase_add_test(c, test_busy_neighbor__gets_the_wal_back);
     tcase_add_test(c, test_restart__deletes_nothing_by_an_old_setting);
     tcase_add_test(c, test_restart__coordinator_waits_for_the_metadata);
-    tcase_add_test(c, test_deleted_snapshot__is_replaced_at_once);
+    tcase_add_test(c, test_deleted_snapshot__is_restored_at_once);
     suite_add_tcase(suite, c);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

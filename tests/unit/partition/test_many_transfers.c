@@ -342,7 +342,8 @@ int main(void)
                         0, 2);
     tcase_add_loop_test(
         tc, test_many_transfers__a_drained_broker_empties_at_once, 0, 2);
-    tcase_add_test(tc, test_many_transfers__small_ones_get_their_share_of_the_rate);
+    tcase_add_test(tc,
+                   test_many_transfers__small_ones_get_their_share_of_the_rate);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
