@@ -63,10 +63,15 @@
 /* The most offsets of one request that a coordinator commits or deletes per
  * event loop iteration, in about 5 ms. */
 #define LIMIT_TURN_OFFSETS 2000
-/* The budget of response bytes per event loop iteration, about 10 ms of work.
- * Once the budget is spent, requests that may have large responses wait for the
- * next iteration. */
-#define LIMIT_TURN_ANSWERS ((size_t)1 << 20)
+/* The bytes that count as one step of an iteration's work budget
+ * (base/env/loop/work_budget.h). */
+#define LIMIT_REQUEST_STEP_BYTES 64
+#define LIMIT_RECORDS_STEP_BYTES 8192
+#define LIMIT_RESPONSE_STEP_BYTES 512
+/* A request up to this size, with a short response, never waits for that
+ * budget, and any request may take so many steps before it does. */
+#define LIMIT_TINY_REQUEST 256
+#define LIMIT_TINY_STEPS 16
 /* The most connections per shard; any more are closed at once. A connection
  * costs about 1 KiB in this layer, and 1 KiB in the event loop. */
 #define LIMIT_CONNECTIONS 100000

@@ -16,6 +16,10 @@
 #include "base/mem.h"
 #include "partition/limits.h"
 #include "partition/partition_impl.h"
+#include "raft/host/wal_pacing.h"
+
+/* A batch that has waited this long is not passed by light clients' batches. */
+#define PASSING_MS 10000
 
 /* A partition in the host's queue for room; outlives it if it must. */
 struct produce_room {
@@ -469,6 +473,20 @@ static enum err propose(struct partition *p, struct partition_produce *req)
     return status;
 }
 
+static enum err propose_paced(struct partition *p,
+                              struct partition_produce *req)
+{
+    bool is_heavy = !req->is_light && !req->own && req->ends == NULL;
+    if (is_heavy && !group_admits_heavy(p->group, req->size)) {
+        return ERR_BUSY;
+    }
+    enum err status = propose(p, req);
+    if (is_heavy && status == ERR_OK) {
+        group_note_heavy(p->group, req->size);
+    }
+    return status;
+}
+
 static void refuse(struct partition_produce *req, enum err status)
 {
     if (status == ERR_TOO_LARGE) {
@@ -560,7 +578,7 @@ static bool append(struct partition *p, struct partition_produce *req)
             return true;
         }
     }
-    enum err status = propose(p, req);
+    enum err status = propose_paced(p, req);
     bool hands_over = status == ERR_NOT_READY && group_role(p->group).is_leader;
     if (status == ERR_BUSY || hands_over) {
         return false; /* handing over: the next leader's name comes soon */
@@ -587,17 +605,35 @@ static void ask_for_room(struct partition *p)
 }
 
 /* A marker passes the clients' batches. It completes work that has begun, and
- * its coordinator sends it again if it waits for long. To the batches, that is
- * the same as a delay in the network. */
+ * its coordinator sends it again if it waits for long. A light client's batch
+ * passes those of heavy ones, unless they have waited for long. To the batches,
+ * that is the same as a delay in the network. */
+static bool passes(const struct partition_produce *req,
+                   const struct partition_produce *other)
+{
+    return !other->own &&
+           (req->ends != NULL ||
+            (!other->is_light && other->came_ms + PASSING_MS > req->came_ms));
+}
+
 static struct partition_link *place_in_queue(
     struct partition *p, const struct partition_produce *req)
 {
     struct partition_link *queue = &p->produces.wait_room;
-    struct partition_link *at = req->ends != NULL ? queue->next : queue;
-    while (at != queue && LINK_OF(struct partition_produce, link, at)->own) {
+    struct partition_link *at =
+        req->ends != NULL || req->is_light ? queue->next : queue;
+    while (at != queue &&
+           !passes(req, LINK_OF(struct partition_produce, link, at))) {
         at = at->next;
     }
     return at;
+}
+
+static bool is_first(struct partition *p, const struct partition_produce *req)
+{
+    const struct partition_link *queue = &p->produces.wait_room;
+    return list_empty(queue) ||
+           (req->is_light && place_in_queue(p, req) == queue->next);
 }
 
 static void wait_for_room(struct partition *p, struct partition_produce *req)
@@ -657,8 +693,8 @@ void produce_checked(struct partition *p, struct partition_produce *req)
         produce_turn_away(req, req->verdict.error, req->verdict.message);
     } else if (req->verdict.error != KAFKA_NONE) {
         produce_fail(req, req->verdict.error, req->verdict.message);
-    } else if (!list_empty(&p->produces.wait_room) ||
-               hold_needs_room(&p->holds) || !append(p, req)) {
+    } else if (!is_first(p, req) || hold_needs_room(&p->holds) ||
+               !append(p, req)) {
         wait_for_room(p, req);
     }
 }
@@ -691,6 +727,11 @@ void partition_produce(struct partition *p, struct partition_produce *req)
     } else if (produce_may_append(p, req)) {
         validate_begin(p, req);
     }
+}
+
+bool partition_produce_is_appended(const struct partition_produce *req)
+{
+    return req->index.v > 0;
 }
 
 bool partition_produce_cancel(struct partition_produce *req)

@@ -237,6 +237,9 @@ struct partition_produce {
     int16_t acks;
     int16_t api_version;
     bool own; /* no client's, but the cluster's own state */
+    /* Its client sends little, so it may pass the batches that wait for space
+     * in the log. That client's earlier batches must be light too. */
+    bool is_light;
     /* Of a transaction's batch, whose coordinator has to know of it */
     const char *transactional_id; /* not terminated; lives as `batch` */
     uint32_t transactional_id_size;
@@ -282,6 +285,8 @@ struct partition_produce {
     struct produce_doubt *doubt;
 };
 void partition_produce(struct partition *p, struct partition_produce *req);
+/* Whether the batch is in the log, so that it may commit even if cancelled. */
+bool partition_produce_is_appended(const struct partition_produce *req);
 /* The client gave up (time-out, connection gone). True: cb will not come; the
  * batch may still commit. False: a worker reads the batch; cb comes when it is
  * done, within a second or so. */

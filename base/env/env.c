@@ -32,9 +32,9 @@ void env_base_init(struct env *env, const struct env_ops *ops, uint64_t seed)
 
 void env_base_free(struct env *env)
 {
-    mem_free(env->timers);
-    env->timers = NULL;
-    env->n_timers = env->timers_capacity = 0;
+    mem_free(env->delayed.timers);
+    mem_free(env->immediate.timers);
+    env->delayed = env->immediate = (struct timer_heap){0};
 }
 
 uint64_t env_now_ms(const struct env *env)
@@ -109,144 +109,6 @@ void env_fatal(struct env *env, const char *format, ...)
     UNREACHABLE("the environment's fatal handler returned");
 }
 
-/* ---- timers: a binary heap ----------------------------------------------- */
-static bool timer_before(const struct env_timer *a, const struct env_timer *b)
-{
-    return a->due_ms != b->due_ms ? a->due_ms < b->due_ms : a->order < b->order;
-}
-
-static void heap_put(struct env *env, int32_t at, struct env_timer *timer)
-{
-    env->timers[at] = timer;
-    timer->heap_at = at;
-}
-
-/* Moves `timer` from the hole at `at` towards the top. */
-static void heap_up(struct env *env, int32_t at, struct env_timer *timer)
-{
-    while (at > 0) {
-        int32_t parent = (at - 1) / 2;
-        if (!timer_before(timer, env->timers[parent])) {
-            break;
-        }
-        heap_put(env, at, env->timers[parent]);
-        at = parent;
-    }
-    heap_put(env, at, timer);
-}
-
-/* Moves `timer` from the hole at `at` towards the bottom. */
-static void heap_down(struct env *env, int32_t at, struct env_timer *timer)
-{
-    int32_t n = (int32_t)env->n_timers;
-    for (;;) {
-        int32_t child = 2 * at + 1;
-        if (child + 1 < n &&
-            timer_before(env->timers[child + 1], env->timers[child])) {
-            child++;
-        }
-        if (child >= n || !timer_before(env->timers[child], timer)) {
-            break;
-        }
-        heap_put(env, at, env->timers[child]);
-        at = child;
-    }
-    heap_put(env, at, timer);
-}
-
-static void heap_remove(struct env *env, struct env_timer *timer)
-{
-    int32_t at = timer->heap_at;
-    ASSERT(at >= 0 && at < (int32_t)env->n_timers);
-    ASSERT(env->timers[at] == timer);
-    struct env_timer *last = env->timers[--env->n_timers];
-    if (last != timer) {
-        heap_down(env, at, last);
-        heap_up(env, last->heap_at, last);
-    }
-    timer->heap_at = -1;
-}
-
-static void heap_add(struct env *env, struct env_timer *timer)
-{
-    if (env->n_timers == env->timers_capacity) {
-        uint32_t capacity = env->timers_capacity * 2 + 16;
-        env->timers =
-            mem_realloc(env->timers, capacity * sizeof env->timers[0]);
-        env->timers_capacity = capacity;
-    }
-    env->n_timers++;
-    heap_up(env, (int32_t)env->n_timers - 1, timer);
-}
-
-void env_timer_init(struct env *env, struct env_timer *timer, env_timer_cb cb,
-                    void *arg)
-{
-    memset(timer, 0, sizeof *timer);
-    timer->env = env;
-    timer->cb = cb;
-    timer->arg = arg;
-    timer->heap_at = -1;
-}
-
-static void timers_changed(struct env *env)
-{
-    if (env->ops->timers_changed != NULL) {
-        env->ops->timers_changed(env);
-    }
-}
-
-void env_timer_start(struct env_timer *timer, uint64_t delay_ms)
-{
-    struct env *env = timer->env;
-    uint64_t now_ms = env_now_ms(env);
-    if (timer->heap_at >= 0) {
-        heap_remove(env, timer);
-    }
-    timer->due_ms =
-        delay_ms < UINT64_MAX - now_ms ? now_ms + delay_ms : UINT64_MAX;
-    timer->order = ++env->timer_order;
-    heap_add(env, timer);
-    timers_changed(env);
-}
-
-void env_timer_stop(struct env_timer *timer)
-{
-    if (timer->heap_at >= 0) {
-        heap_remove(timer->env, timer);
-        timers_changed(timer->env);
-    }
-}
-
-bool env_timer_running(const struct env_timer *timer)
-{
-    return timer->heap_at >= 0;
-}
-
-bool env_timers_due(const struct env *env, uint64_t *due_ms)
-{
-    if (env->n_timers == 0) {
-        return false;
-    }
-    *due_ms = env->timers[0]->due_ms;
-    return true;
-}
-
-void env_timers_fire(struct env *env)
-{
-    /* What is started by these callbacks waits for the next turn, or a timer
-     * restarted with delay 0 would hold the loop for ever. They are due now
-     * at the earliest, hence behind all that was due before. */
-    uint64_t newest = env->timer_order;
-    uint64_t now_ms = env_now_ms(env);
-    while (env->n_timers > 0 && env->timers[0]->due_ms <= now_ms &&
-           env->timers[0]->order <= newest) {
-        struct env_timer *timer = env->timers[0];
-        heap_remove(env, timer);
-        timer->cb(timer);
-    }
-}
-
 /* ---- end of the turn ----------------------------------------------------- */
 void env_defer(struct env *env, struct env_deferred *d)
 {
@@ -268,12 +130,14 @@ void env_defer(struct env *env, struct env_deferred *d)
 
 void env_turn_end(struct env *env)
 {
+    work_budget_renew(env);
     while (env->deferred_first != NULL) {
         struct env_deferred *d = env->deferred_first;
         env->deferred_first = d->next;
         d->queued = false;
         d->cb(d);
     }
+    work_budget_renew(env);
 }
 
 /* ---- posts and works ----------------------------------------------------- */

@@ -5,6 +5,7 @@
 
 #include "base/env/env.h"
 #include "base/env/env_http.h"
+#include "base/env/loop/work_budget.h"
 #include "base/env/restore/file_restore.h"
 #include "base/limits.h"
 #include "base/prng.h"
@@ -103,12 +104,18 @@ struct env_stream_impl {
                  env_accept_cb accept, void *arg);
 };
 
+/* A binary heap by (due_ms, order). */
+struct timer_heap {
+    struct env_timer **timers;
+    uint32_t n, capacity;
+};
+
 /* Implementations put these first in their own structs. */
 struct env {
     const struct env_ops *ops;
     struct prng prng;
-    struct env_timer **timers; /* binary heap by (due_ms, order) */
-    uint32_t n_timers, timers_capacity;
+    struct timer_heap delayed, immediate;
+    struct work_budget budget;
     uint64_t timer_order; /* of the newest start */
     struct env_deferred *deferred_first, *deferred_last;
     _Atomic bool stuck;           /* loop/watchdog.h */
@@ -143,7 +150,7 @@ bool env_file_close_elsewhere(struct env_file *file);
 /* When the earliest timer is due; false when none runs. */
 bool env_timers_due(const struct env *env, uint64_t *due_ms);
 /* Fires, in the order (due, start), the timers that are due and were started
- * before this call. */
+ * before this call, as far as work_budget.h allows. */
 void env_timers_fire(struct env *env);
 /* Runs the deferred queue until it is empty. */
 void env_turn_end(struct env *env);

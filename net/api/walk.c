@@ -1,6 +1,8 @@
 #include "net/api/walk.h"
 
 #include "base/assert.h"
+#include "base/env/loop/work_budget.h"
+#include "net/limits.h"
 #include "net/quota/throttle.h"
 #include "raft/limits.h"
 
@@ -8,8 +10,10 @@ static void run_piece(struct api_walk *walk)
 {
     ASSERT(request_is_active(walk->rq) && !env_timer_running(&walk->timer));
     walk->fresh = true;
+    struct env *env = walk->rq->env;
     int work = 0;
-    while (work < LIMIT_TURN_STEPS) {
+    while (work < LIMIT_TINY_STEPS ||
+           (work < LIMIT_TURN_STEPS && !work_budget_is_spent(env))) {
         int more = walk->step(walk);
         if (more == 0) {
             ASSERT(!env_timer_running(&walk->timer));
@@ -22,6 +26,7 @@ static void run_piece(struct api_walk *walk)
             return;
         }
         work += more;
+        work_budget_spend(env, (size_t)more);
         walk->fresh = false;
     }
     request_in_pieces(walk->rq, true);

@@ -14,6 +14,7 @@
 
 #include "base/assert.h"
 #include "base/env/loop/watchdog.h"
+#include "base/env/loop/work_budget.h"
 #include "base/env/env_peer.h"
 #include "base/env/env_thread.h"
 #include "base/log/log.h"
@@ -150,15 +151,27 @@ static bool is_answer_room(const struct connection *c)
            all->answers + all->building < all->options.memory_max / 16;
 }
 
-/* Whether there is time for it: what may be long waits for the next turn when
- * much was answered in this one, or else many that ask for much at once would
- * stop the loop for everybody. */
+/* Whether the iteration has time for the next request. Those that may have
+ * long responses also wait for the ones in progress, so that few are built at a
+ * time. */
 static bool is_turn_room(const struct connection *c)
 {
     const struct connections *all = c->all;
-    return all->turn_bytes < LIMIT_TURN_ANSWERS ||
-           all->turn_ms != env_now_ms(all->env) ||
-           request_is_answered_shortly(&c->waiting->rq);
+    const struct request *rq = &c->waiting->rq;
+    if (request_is_answered_shortly(rq)) {
+        return rq->body_size <= LIMIT_TINY_REQUEST ||
+               !work_budget_is_spent(all->env);
+    }
+    return !work_budget_is_spent(all->env) &&
+           (all->may_begin_one || !work_budget_has_backlog(all->env));
+}
+
+/* A restart would lose the timer's place in the queue. */
+static void await_next_turn(struct connections *all)
+{
+    if (!env_timer_running(&all->next_turn)) {
+        env_timer_start(&all->next_turn, 0);
+    }
 }
 
 bool connection_may_answer(struct connection *c)
@@ -169,20 +182,16 @@ bool connection_may_answer(struct connection *c)
     }
     if (!is_turn_room(c)) {
         starve(c, WANT_TURN, 0);
-        env_timer_start(&c->all->next_turn, 0);
+        await_next_turn(c->all);
         return false;
     }
+    c->all->may_begin_one &= request_is_answered_shortly(&c->waiting->rq);
     return true;
 }
 
 void connections_answered(struct connections *all, size_t size)
 {
-    uint64_t now = env_now_ms(all->env);
-    if (now != all->turn_ms) {
-        all->turn_ms = now;
-        all->turn_bytes = 0;
-    }
-    all->turn_bytes += size;
+    work_budget_spend(all->env, size / LIMIT_RESPONSE_STEP_BYTES);
     all->answers += size;
 }
 
@@ -269,7 +278,14 @@ static bool is_worth_waking(const struct connection *c)
     if (c->want == WANT_READ && (may_hold(c) || is_room(c, c->want_bytes))) {
         return true;
     }
-    return c->waiting != NULL && is_answer_room(c) && is_turn_room(c);
+    if (c->waiting == NULL || !is_answer_room(c)) {
+        return false;
+    }
+    if (!is_turn_room(c)) {
+        await_next_turn(c->all);
+        return false;
+    }
+    return true;
 }
 
 /* Those that wait ask again, in the order of waiting, as far as there is
@@ -297,7 +313,7 @@ static void wake(struct env_deferred *d)
 static void next_turn(struct env_timer *timer)
 {
     struct connections *all = timer->arg;
-    all->turn_bytes = 0;
+    all->may_begin_one = true;
     wake_soon(all);
 }
 
@@ -459,7 +475,8 @@ static bool waits_for_pieces(const struct connection *c)
 static bool has_room(const struct connection *c)
 {
     return c->n_slots < LIMIT_REQUESTS_IN_FLIGHT &&
-           c->out_bytes < LIMIT_CONNECTION_OUTPUT && !waits_for_pieces(c);
+           c->out_bytes < LIMIT_CONNECTION_OUTPUT && !waits_for_pieces(c) &&
+           !connection_window_is_full(c);
 }
 
 static bool is_muted(const struct connection *c)
@@ -471,6 +488,7 @@ void connection_maybe_resume(struct connection *c)
 {
     if (c->paused && !c->doomed && has_room(c) && !is_muted(c)) {
         c->paused = false;
+        frame_progressed(c);
         env_stream_resume(c->stream);
     }
 }
@@ -794,11 +812,28 @@ void connections_adopt(struct connections *all, struct env_stream *stream,
 }
 
 /* ---- all of them -------------------------------------------------------- */
+/* Whether the client chooses how long the request waits. */
+static bool waits_for_client(const struct slot *s)
+{
+    return s->rq.api_key == API_FETCH || s->rq.api_key == API_SHARE_FETCH ||
+           s->parked > 0;
+}
+
+/* Whether the broker owes the next response. The client is then not to blame
+ * for the responses behind it, or for a request that is not read. */
+static bool is_held_up(const struct connection *c)
+{
+    const struct slot *first = c->slots;
+    return !c->writing && first != NULL && first->state == SLOT_BEGUN &&
+           !waits_for_client(first);
+}
+
 /* A frame of which nothing, or next to nothing, comes any more must not hold
  * what others wait for. */
 static bool has_stalled(const struct connection *c, uint64_t now)
 {
     return c->all->n_short > 0 && c->frame != NULL && !c->starved &&
+           !(c->paused && is_held_up(c)) &&
            now - c->progress_ms >= LIMIT_FRAME_STALL_MS;
 }
 
@@ -810,7 +845,8 @@ static bool is_not_taking(struct connection *c, uint64_t now, bool wanted)
         return false;
     }
     size_t unsent = c->stream != NULL ? env_stream_unsent(c->stream) : 0;
-    if (unsent + LIMIT_FRAME_PROGRESS <= c->unsent || unsent > c->unsent) {
+    if (unsent + LIMIT_FRAME_PROGRESS <= c->unsent || unsent > c->unsent ||
+        is_held_up(c)) {
         c->unsent = unsent;
         c->output_ms = now;
     }
@@ -824,8 +860,7 @@ static size_t held_by_waiting(const struct connection *c)
     const struct slot *first = c->slots;
     size_t bytes = 0;
     if (c->ended || first == NULL || first->state != SLOT_BEGUN ||
-        (first->rq.api_key != API_FETCH &&
-         first->rq.api_key != API_SHARE_FETCH && first->parked == 0) ||
+        !waits_for_client(first) ||
         env_now_ms(c->all->env) - first->begun_ms < LIMIT_FRAME_STALL_MS) {
         return 0;
     }
@@ -889,7 +924,7 @@ static bool is_idle(const struct connection *c, uint64_t now, bool crowded)
         most = LIMIT_CONNECTION_IDLE_MS;
     }
     return most > 0 && c->stream != NULL && c->n_begun == 0 && !c->muted &&
-           now - c->active_ms >= most;
+           !c->starved && now - c->active_ms >= most;
 }
 
 /* Whether the connection has long been silent in the middle of a request, or

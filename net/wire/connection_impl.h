@@ -8,6 +8,7 @@
 #include "net/quota/throttle.h"
 #include "net/wire/connection.h"
 #include "net/wire/inner.h"
+#include "net/wire/produce_window.h"
 #include "net/wire/stats.h"
 
 enum slot_state {
@@ -22,7 +23,7 @@ enum slot_state {
 enum want {
     WANT_READ,   /* memory to read to */
     WANT_ANSWER, /* memory of answers */
-    WANT_TURN,   /* enough was answered in this turn of the loop */
+    WANT_TURN,   /* the iteration's work budget is spent */
 };
 
 /* One request from its frame to the end of its answer's writing. */
@@ -43,6 +44,7 @@ struct slot {
     uint64_t read_ns; /* when it was there */
     uint64_t begun_ms, answered_ms;
     uint64_t pipelined_bytes, pipelined_ns; /* its part of c->pipeline */
+    struct produce_ticket produce;          /* of a Produce that has begun */
     struct wire_writer out;
     struct iovec *iov; /* pieces of `out`, when they need several writes */
     int n_iov, n_sent;
@@ -109,6 +111,7 @@ struct connection {
     uint64_t muted_until_ms;
     struct env_timer unmute;
     struct pipeline_quotas pipeline;
+    struct produce_window produce_window;
     bool starved;    /* waits for memory: not read */
     uint64_t ticket; /* its number among those that waited */
     enum want want;  /* what it waits for */
@@ -149,8 +152,7 @@ struct connections {
     unsigned n_short;           /* of them, for memory */
     uint64_t tickets;           /* given out */
     uint64_t woken_before;      /* tickets before it are being woken */
-    uint64_t turn_ms;           /* the turn of the loop, and */
-    size_t turn_bytes;          /* how much was answered in it */
+    bool may_begin_one;         /* the waiting requests have had their turn */
     struct connection *holder;  /* may read its frame to the end beyond the
                                  * limit, so that somebody gets on */
     unsigned n_producing;       /* Produce requests with their handler */
@@ -230,6 +232,8 @@ void connection_add_request(struct connection *c, uint8_t *frame, size_t size,
 /* Closes when everything before it is answered. */
 void connection_add_close(struct connection *c, const char *why);
 void connection_begin_requests(struct connection *c);
+/* Whether its next request is a Produce that its window does not admit. */
+bool connection_window_is_full(const struct connection *c);
 /* Counts what the handler has allocated, and `more` bytes in advance. */
 void slot_charge(struct slot *s, size_t more);
 void connection_turn_soon(struct connection *c);

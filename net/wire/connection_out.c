@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "base/env/env_thread.h"
+#include "base/env/loop/work_budget.h"
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "net/limits.h"
@@ -177,9 +178,34 @@ static void slot_begun(struct request *rq)
     }
 }
 
+bool connection_window_is_full(const struct connection *c)
+{
+    const struct slot *s = c->waiting;
+    return s != NULL && s->rq.api_key == API_PRODUCE &&
+           !produce_window_admits(&c->produce_window, s->charged);
+}
+
+/* Records are only copied; the bytes of other requests are decoded. */
+static size_t steps_to_begin(const struct request *rq)
+{
+    return 1 + rq->body_size / (rq->api_key == API_PRODUCE
+                                    ? LIMIT_RECORDS_STEP_BYTES
+                                    : LIMIT_REQUEST_STEP_BYTES);
+}
+
+static void produce_begun(struct slot *s)
+{
+    struct connection *c = s->c;
+    c->all->n_producing++;
+    s->produce =
+        produce_window_begin(&c->produce_window, s->charged, s->begun_ms);
+    s->rq.is_light = s->produce.is_light;
+}
+
 static bool may_begin(const struct connection *c, const struct slot *s)
 {
-    if (s != c->slots && s->prev->rq.in_pieces) {
+    if ((s != c->slots && s->prev->rq.in_pieces) ||
+        connection_window_is_full(c)) {
         return false;
     }
     if (c->no_more || c->muted || c->n_begun >= LIMIT_REQUESTS_IN_FLIGHT ||
@@ -238,10 +264,13 @@ void connection_begin_requests(struct connection *c)
             s->next != NULL && s->next->state == SLOT_WAITING ? s->next : NULL;
         ASSERT(s->state == SLOT_WAITING && s->rq.state == REQUEST_QUEUED);
         s->state = SLOT_BEGUN;
-        c->all->n_producing += s->rq.api_key == API_PRODUCE;
         s->rq.state = REQUEST_HANDLING;
         s->begun_ms = env_now_ms(all->env);
         c->n_begun++;
+        work_budget_spend(all->env, steps_to_begin(&s->rq));
+        if (s->rq.api_key == API_PRODUCE) {
+            produce_begun(s);
+        }
         if (may_dispatch(c, &s->rq)) {
             c->has_share_fetch |= s->rq.api_key == API_SHARE_FETCH;
             slot_park(s);
@@ -284,7 +313,9 @@ static void slot_deliver(struct request *rq, struct wire_writer *frame,
     ASSERT(rq->n_tasks == 0 && !rq->in_pieces && s->paused_prev == NULL);
     rq->state = REQUEST_DELIVERED;
     c->n_begun--;
-    if (rq->api_key == API_PRODUCE) {
+    if (s->produce.window_bytes > 0) {
+        produce_window_end(&c->produce_window, &s->produce,
+                           env_now_ms(c->all->env));
         connections_produce_ended(c->all);
     }
     c->pipeline.bytes.in_flight -= s->pipelined_bytes;

@@ -1,6 +1,7 @@
 #include "net/wire/request.h"
 
 #include "base/assert.h"
+#include "base/env/loop/work_budget.h"
 #include "net/wire/connection_impl.h"
 #include "net/wire/stats.h"
 #include "broker/shard/shard.h"
@@ -91,6 +92,7 @@ static void write_on(struct env_timer *timer)
     throttle_begin(rq);
     if (codec_encode_some(&a->encoding, &a->w, LIMIT_TURN_STRUCTS)) {
         throttle_end(rq);
+        work_budget_spend(rq->env, LIMIT_TURN_STEPS);
         env_timer_start(timer, 0);
         return;
     }
@@ -135,6 +137,7 @@ void request_respond(struct request *rq, const struct codec_message *message,
     }
     codec_encode_begin(&e, message, in, rq->api_version);
     if (codec_encode_some(&e, &w, LIMIT_TURN_STRUCTS)) {
+        work_budget_spend(rq->env, LIMIT_TURN_STEPS);
         write_later(rq, &e, in, &w);
     } else {
         answer_written(rq, message, in, &w);

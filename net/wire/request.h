@@ -88,6 +88,7 @@ struct request {
     /* It would wait for other clients, and such requests hold too much memory:
      * its handler refuses it. */
     bool must_not_wait;
+    bool is_light; /* a Produce of a client that sends little */
     /* Set before it answers: the connection is closed once that is taken,
      * because of this (static). */
     const char *closes;

@@ -137,6 +137,8 @@ enum wait_cause group_propose_wait(struct group *g, uint64_t size)
             g, (log_index){g->raft.commit_index + (g->uncommitted > 0)});
     if (waits_for_own_flush(g))
         return WAIT_SEGMENT_FLUSH;
+    if (g->host->waiters.heavy_waits)
+        return WAIT_WAL_WRITE;
     return g->table.count >= LIMIT_RAFT_ENTRIES ||
                    (g->host->wal != NULL && !wal_has_headroom(g->host->wal))
                ? WAIT_SLOW_FOLLOWER

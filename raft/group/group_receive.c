@@ -309,7 +309,8 @@ static uint32_t entries_without_room(const struct group *g,
 
 /* There is no room for the entries. Who leads, what is committed, and that the
  * entries would not fit to the log anyway, the core must hear nevertheless: the
- * room may depend on it. */
+ * room may depend on it. A result makes the leader send the entries again, so
+ * there is only one per heartbeat. Without any, the leader would step down. */
 static void strip_entries(struct group *g, struct message *m,
                           const struct message_entry *entries)
 {
@@ -317,8 +318,11 @@ static void strip_entries(struct group *g, struct message *m,
 
     if (keep > 0)
         io_waive_reservation(&g->io);
-    else
+    else if (group_now(g) < g->receiver.quiet_until_ms)
         m->flags |= MESSAGE_QUIET;
+    else
+        g->receiver.quiet_until_ms =
+            group_now(g) + g->host->options.heartbeat_ms;
     cut_append(m, keep);
 }
 

@@ -24,6 +24,7 @@ struct group_receiver {
     uint64_t seen_term, seen_round; /* the leader's newest read round */
     uint64_t deposed_term; /* the term in which its leader was demoted */
     uint64_t commit_term, commit_heard; /* the leader's commit index */
+    uint64_t quiet_until_ms; /* appends that find no space get no result */
     /* The term of the newest append. libraft keeps a follower's leader when a
      * vote raises the term, but clients must not see two leaders in one
      * epoch. */

@@ -8,6 +8,14 @@
  * in memory, though producers have to wait. */
 #define HOLD_MS 3000
 
+/* A state transfer would cost a saturated disk more than the wait costs now. */
+static bool is_held_for_free(const struct group *g,
+                             const struct group_peer *peer)
+{
+    return g->host->wal != NULL && wal_has_spare_buffer(g->host->wal) &&
+           in_sync_is(g, peer);
+}
+
 bool group_is_held(const struct group *g, uint64_t upto)
 {
     uint64_t now = group_now(g);
@@ -26,7 +34,8 @@ bool group_is_held(const struct group *g, uint64_t upto)
         if (catchup_holds(&peer->catchup, upto, now))
             return true;
         if (!catchup_is_behind(&peer->catchup) && peer->heard_ms != 0 &&
-            now - peer->heard_ms < GROUP_ALIVE_MS && now - since < HOLD_MS)
+            now - peer->heard_ms < GROUP_ALIVE_MS &&
+            (now - since < HOLD_MS || is_held_for_free(g, peer)))
             return true;
     }
     return false;

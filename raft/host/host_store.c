@@ -36,6 +36,8 @@ static uint64_t log_append_entry(void *arg, const struct partition_id *group,
     const struct group *g =
         host->disks == NULL ? NULL : raft_host_find(host, group);
 
+    wal_pacing_appended(&host->waiters.pacing, position, out->size,
+                        env_now_ms(host->env));
     disk_space_take(g == NULL ? host->options.space : group_space(g),
                     host->options.shard, out->size + SETTLE_ENTRY_BYTES);
     return position;

@@ -42,6 +42,8 @@ void raft_host_durable(struct raft_host *host, uint64_t position)
 {
     ASSERT(position >= host->durable);
     host->durable = position;
+    wal_pacing_durable(&host->waiters.pacing, position, env_now_ms(host->env));
+    wal_waiters_space_freed(host);
     while (host->waiters.count > 0 &&
            host->waiters.wakeups[host->waiters.head].position <= position) {
         struct group *g = host->waiters.wakeups[host->waiters.head].group;
@@ -71,35 +73,55 @@ void raft_host_on_room(struct raft_host *host, struct group_room_wait *wait)
     host->waiters.room_tail = &wait->next;
 }
 
-/* Moves the first waiter for WAL space to the end of the queue. Waiters queue
- * again in the order they were woken, so the first waiter could otherwise
- * starve the rest. */
-static void rotate_space_waiters(struct raft_host *host)
-{
-    struct group_room_wait *first = host->waiters.room_head;
-
-    if (first == NULL || first->next == NULL)
-        return;
-    host->waiters.room_head = first->next;
-    first->queued = false;
-    raft_host_on_room(host, first);
-}
-
+/* Waiters queue again in the order in which they are woken, but those that got
+ * some space go behind the others. */
 void raft_host_room(struct raft_host *host)
 {
-    struct group_room_wait *wait = host->waiters.room_head;
+    struct wal_waiters *w = &host->waiters;
+    struct group_room_wait *wait = w->room_head;
+    struct group_room_wait *served = NULL, **served_tail = &served;
 
-    host->waiters.room_due = false;
-    host->waiters.room_head = NULL;
-    host->waiters.room_tail = &host->waiters.room_head;
+    w->room_due = w->heavy_waits = false;
+    w->room_head = NULL;
+    w->room_tail = &w->room_head;
     while (wait != NULL) {
-        struct group_room_wait *next = wait->next;
+        struct group_room_wait *next = wait->next, **tail = w->room_tail;
+        uint64_t n_reserved = w->n_reserved;
 
         wait->queued = false;
         wait->room(wait);
+        if (w->n_reserved != n_reserved && *tail != NULL) {
+            *served_tail = *tail;
+            served_tail = w->room_tail;
+            *tail = NULL;
+            w->room_tail = tail;
+        }
         wait = next;
     }
-    rotate_space_waiters(host);
+    if (served != NULL) {
+        *w->room_tail = served;
+        w->room_tail = served_tail;
+    }
+}
+
+/* Whether the rest of the log buffer must last until a flush round ends. */
+static bool buffer_is_short(const struct raft_host *host)
+{
+    return host->wal != NULL && host->flush.lane.round != NULL &&
+           wal_buffer_is_nearly_full(host->wal);
+}
+
+bool group_admits_heavy(struct group *g, uint64_t size)
+{
+    struct wal_waiters *w = &g->host->waiters;
+
+    w->heavy_waits = w->heavy_waits || !wal_pacing_admits(&w->pacing, size);
+    return !w->heavy_waits && !buffer_is_short(g->host);
+}
+
+void group_note_heavy(struct group *g, uint64_t size)
+{
+    wal_pacing_note_heavy(&g->host->waiters.pacing, size);
 }
 
 void wal_waiters_space_freed(struct raft_host *host)
@@ -159,6 +181,7 @@ bool wal_waiters_reserve(struct group *g, uint64_t bytes, uint32_t records)
     struct wal_waiters *w = &host->waiters;
     bool reserved = host->backend.reserve(host->backend_arg, bytes, records);
 
+    w->n_reserved += reserved;
     if (!reserved && partition_id_equal(&g->creation.id, &GROUP_METADATA) &&
         (w->metadata_since_ms == 0 || w->metadata_last != group_last(g))) {
         w->metadata_since_ms = group_now(g);

@@ -8,6 +8,7 @@
 #define RAFT_HOST_WAL_WAITERS_H
 
 #include "raft/group.h"
+#include "raft/host/wal_pacing.h"
 
 struct raft_wakeup {
     uint64_t position;
@@ -26,6 +27,9 @@ struct wal_waiters {
     uint32_t size, head, count;
     bool room_due; /* space may have been freed */
     struct group_room_wait *room_head, **room_tail;
+    uint64_t n_reserved; /* ever */
+    struct wal_pacing pacing;
+    bool heavy_waits; /* later heavy batches must not pass it */
 };
 
 void wal_waiters_init(struct raft_host *host);

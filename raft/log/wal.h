@@ -191,6 +191,8 @@ void wal_unreserve(struct wal *wal, uint64_t bytes, uint32_t records);
 /* False: entries that the owner declines to evict leave less than half of
  * the buffer free. ops.room is then called when that may have changed. */
 bool wal_has_headroom(struct wal *wal);
+/* Half of the buffer is free, without any eviction. */
+bool wal_has_spare_buffer(const struct wal *wal);
 
 /* Appends; return the record's position. The payload is copied. */
 uint64_t wal_append_entry(struct wal *wal, const struct partition_id *group,

@@ -55,6 +55,12 @@ bool wal_reserve(struct wal *wal, uint64_t bytes, uint32_t records)
     return true;
 }
 
+bool wal_has_spare_buffer(const struct wal *wal)
+{
+    return wal_buffer_chunks(&wal->buffer)->bytes_count <=
+           wal->options.buffer_bytes_max / 2;
+}
+
 bool wal_has_headroom(struct wal *wal)
 {
     bool held = wal_buffer_is_held(wal);

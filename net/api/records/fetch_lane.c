@@ -4,6 +4,8 @@
  * If replica.selector.class is set, the leader sends a consumer that names its
  * rack to a replica in that rack, which then serves it (KIP-392). */
 #include "base/assert.h"
+#include "base/env/loop/work_budget.h"
+#include "net/limits.h"
 #include "broker/peers/peer_status.h"
 #include "net/api/records/fetch_call.h"
 #include "net/front.h"
@@ -197,15 +199,17 @@ static bool part_read(struct fetch_lane *lane, struct fetch_part *part)
 
 static void lane_read_on(struct fetch_lane *lane)
 {
+    struct env *env = lane->shard->env;
     int steps = 0;
     if (env_timer_running(&lane->pause)) {
         return;
     }
     while (lane->next != NULL && may_begin(lane, lane->next)) {
-        if (steps++ == LIMIT_TURN_STEPS) {
+        if (steps++ >= LIMIT_TINY_STEPS && work_budget_is_spent(env)) {
             env_timer_start(&lane->pause, 0);
             return;
         }
+        work_budget_spend(env, 1);
         struct fetch_part *part = lane->next;
         lane->next = part->next_in_lane;
         if (part_read(lane, part)) {

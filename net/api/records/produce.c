@@ -28,7 +28,7 @@ struct produce_part {
     const char *topic;          /* NULL unless a rule applies */
     struct schema_check *check; /* NULL: it goes straight to the partition */
     bool done;                  /* on the owner's shard: decided */
-    bool canceled;              /* on the owner's shard: given up for time */
+    bool had_more_time;         /* on the owner's shard */
 };
 
 struct produce_call {
@@ -40,8 +40,9 @@ struct produce_call {
     int outstanding; /* tasks under way */
     int32_t n_record_errors;
     struct env_timer timer;
-    bool timer_on;
-    bool refused; /* it is part of a transaction that is not the client's */
+    bool timer_on, had_more_time;
+    int n_cancels; /* of `outstanding` */
+    bool refused;  /* it is part of a transaction that is not the client's */
     uint64_t deadline_ms;
     uint64_t begun_ns;
     struct usage_traffic written;
@@ -259,20 +260,46 @@ static void part_start(struct shard_task *task)
     schema_check_produce(p, part->check);
 }
 
+/* A batch that had to queue may have been appended just now. It gets more time,
+ * because the client would send it again. Kafka also counts from the append. */
+static void part_time_out(struct produce_part *part)
+{
+    struct partition_produce *produce = &part->produce;
+    bool is_appended = partition_produce_is_appended(produce);
+    if ((is_appended && produce->keeps && !part->had_more_time) ||
+        !partition_produce_cancel(produce)) {
+        part->had_more_time = true;
+        return;
+    }
+    part->done = true;
+    produce->error = KAFKA_REQUEST_TIMED_OUT;
+    produce->message = is_appended
+                           ? "The record batch was not committed within the "
+                             "request timeout; it may still be committed"
+                           : "The request timed out before the record batch "
+                             "could be appended; the batch was not written";
+    shard_task_end(&part->task);
+}
+
 static void part_cancel(struct shard_task *task)
 {
     struct produce_part *part = task->arg;
     if (part->check != NULL && part->check->waiting) {
         part->check->given_up = true;
-    } else if (!part->done && partition_produce_cancel(&part->produce)) {
-        part->done = true;
-        part->produce.error = KAFKA_REQUEST_TIMED_OUT;
-        part->produce.message =
-            "The record batch was not committed within the request timeout; it "
-            "may still be committed";
-        shard_task_end(&part->task);
+    } else if (!part->done) {
+        part_time_out(part);
     }
     shard_task_end(task);
+}
+
+static void cancel_ended(struct shard_task *task)
+{
+    struct produce_call *call = ((struct produce_part *)task->arg)->call;
+    if (--call->n_cancels == 0 && !call->had_more_time) {
+        call->had_more_time = true;
+        env_timer_start(&call->timer, api_timeout_ms(call->in.timeout_ms) / 2);
+    }
+    task_ended(task);
 }
 
 static void call_timed_out(struct env_timer *timer)
@@ -281,10 +308,11 @@ static void call_timed_out(struct env_timer *timer)
     ASSERT(call->outstanding > 0 &&
            (unsigned)call->outstanding == call->rq->n_tasks);
     call->outstanding += call->n_parts;
+    call->n_cancels = call->n_parts;
     for (int i = 0; i < call->n_parts; i++) {
         struct produce_part *part = &call->parts[i];
         part->cancel = (struct shard_task){
-            .start = part_cancel, .finish = task_ended, .arg = part};
+            .start = part_cancel, .finish = cancel_ended, .arg = part};
         request_task_begin(call->rq, &part->cancel,
                            shard_owner(call->rq->shard, &part->id));
     }
@@ -354,6 +382,7 @@ static void part_begin(struct produce_call *call,
         .batch = in->records.p,
         .size = (uint32_t)in->records.n,
         .acks = call->in.acks,
+        .is_light = rq->is_light,
         .api_version = rq->api_version,
         .transactional_id = call->in.transactional_id.p,
         .transactional_id_size = call->in.transactional_id.n > 0

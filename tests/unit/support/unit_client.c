@@ -97,8 +97,8 @@ static bool has_response(void *arg)
     return c->closed || (r.err == ERR_OK && wire_left(&r) >= (size_t)size);
 }
 
-void unit_client_send(struct unit_client *c, int16_t key, int version,
-                      const void *body)
+struct iovec unit_client_frame(struct arena *arena, int16_t key, int version,
+                               const void *body)
 {
     const struct codec_api *api = codec_api_find(key);
     struct request_header header = {key, (int16_t)version, 7, WIRE_STR("c")};
@@ -108,11 +108,18 @@ void unit_client_send(struct unit_client *c, int16_t key, int version,
     request_header_encode(&w, &header, codec_request_header(api, version));
     codec_encode(api->request, &w, body, version);
     wire_patch_i32(&w, 0, (int32_t)w.size - 4);
+    struct iovec frame = {arena_alloc(arena, w.size), w.size};
+    wire_writer_copy(&w, frame.iov_base);
+    wire_writer_free(&w);
+    return frame;
+}
+
+void unit_client_send(struct unit_client *c, int16_t key, int version,
+                      const void *body)
+{
     struct sending *s = arena_zalloc(c->arena, sizeof *s);
     s->stream = c->stream;
-    s->bytes = (struct iovec){arena_alloc(c->arena, w.size), w.size};
-    wire_writer_copy(&w, s->bytes.iov_base);
-    wire_writer_free(&w);
+    s->bytes = unit_client_frame(c->arena, key, version, body);
     sim_node_call(c->host, 0, call_send, s);
 }
 

@@ -22,6 +22,9 @@ void unit_client_connect(struct unit_client *c, struct sim *sim,
                          struct sim_node *host, const char *address,
                          struct arena *arena);
 void unit_client_close(struct unit_client *c);
+/* The bytes of a request, for a client that sends them itself. */
+struct iovec unit_client_frame(struct arena *arena, int16_t key, int version,
+                               const void *body);
 /* `send` sends a request, `receive` waits for the next response, and `call`
  * does both. */
 void unit_client_send(struct unit_client *c, int16_t key, int version,

@@ -1,0 +1,70 @@
+#include "raft/host/wal_pacing.h"
+
+#include "base/assert.h"
+#include "base/env/scheduler/flow_limit.h"
+
+/* Entries share a mark until it covers this many bytes. */
+#define MARK_BYTES (WAL_PACING_BYTES_MIN / 4)
+
+/* With three replicas, a broker leads a third of what it writes. */
+#define OWN_PART 3
+
+static struct wal_pacing_mark *mark_at(struct wal_pacing *p, uint32_t i)
+{
+    return &p->marks[(p->head + i) % WAL_PACING_MARKS];
+}
+
+static bool needs_mark(struct wal_pacing *p)
+{
+    uint64_t before = p->n > 1 ? mark_at(p, p->n - 2)->total : p->durable_total;
+    return p->n == 0 ||
+           (p->n < WAL_PACING_MARKS && p->total - before >= MARK_BYTES);
+}
+
+void wal_pacing_appended(struct wal_pacing *p, uint64_t position, uint64_t size,
+                         uint64_t now_ms)
+{
+    ASSERT(position >= p->position);
+    p->n += needs_mark(p);
+    p->total += size;
+    p->position = position;
+    *mark_at(p, p->n - 1) =
+        (struct wal_pacing_mark){.position = position,
+                                 .total = p->total,
+                                 .heavy_total = p->heavy_total,
+                                 .queued_bytes = p->total - p->durable_total,
+                                 .ms = now_ms};
+}
+
+void wal_pacing_note_heavy(struct wal_pacing *p, uint64_t size)
+{
+    if (p->n == 0) {
+        return; /* a host without a WAL */
+    }
+    p->heavy_total += size;
+    mark_at(p, p->n - 1)->heavy_total = p->heavy_total;
+    p->heavy_position = p->position;
+}
+
+void wal_pacing_durable(struct wal_pacing *p, uint64_t position,
+                        uint64_t now_ms)
+{
+    p->durable_position = position;
+    for (; p->n > 0 && mark_at(p, 0)->position <= position; p->n--) {
+        const struct wal_pacing_mark *m = mark_at(p, 0);
+        p->durable_total = m->total;
+        p->durable_heavy_total = m->heavy_total;
+        p->limit = flow_limit_next(p->limit, m->queued_bytes, now_ms - m->ms,
+                                   WAL_PACING_MS);
+        p->head = (p->head + 1) % WAL_PACING_MARKS;
+    }
+}
+
+bool wal_pacing_admits(const struct wal_pacing *p, uint64_t size)
+{
+    uint64_t limit =
+        p->limit > WAL_PACING_BYTES_MIN ? p->limit : WAL_PACING_BYTES_MIN;
+    return p->heavy_position <= p->durable_position ||
+           p->total - p->durable_total + size <= limit ||
+           p->heavy_total - p->durable_heavy_total + size <= limit / OWN_PART;
+}

@@ -1,0 +1,46 @@
+/* Keeps the queue of a shard's WAL short in time. Heavy producers wait in their
+ * partitions instead, where they delay nobody else. Only their batches are held
+ * back: followers, coordinators, the metadata and light producers are not.
+ *
+ * A pure state machine. Positions are the WAL's. */
+#ifndef RAFT_HOST_WAL_PACING_H
+#define RAFT_HOST_WAL_PACING_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define WAL_PACING_MS 200
+#define WAL_PACING_BYTES_MIN ((uint64_t)1 << 20)
+#define WAL_PACING_MARKS 64
+
+/* All zero is a new one. Totals count the bytes of all entries so far. */
+struct wal_pacing {
+    uint64_t total, durable_total, limit;
+    uint64_t position, durable_position;
+    /* The same for this broker's heavy batches. */
+    uint64_t heavy_total, durable_heavy_total, heavy_position;
+    /* A ring of points in the queue, the oldest first. */
+    struct wal_pacing_mark {
+        uint64_t position, total, heavy_total, queued_bytes, ms;
+    } marks[WAL_PACING_MARKS];
+    uint32_t head, n;
+};
+
+/* Call for every entry. */
+void wal_pacing_appended(struct wal_pacing *p, uint64_t position, uint64_t size,
+                         uint64_t now_ms);
+/* The last entry was a heavy producer's batch. */
+void wal_pacing_note_heavy(struct wal_pacing *p, uint64_t size);
+void wal_pacing_durable(struct wal_pacing *p, uint64_t position,
+                        uint64_t now_ms);
+/* A broker always has a share of the limit, and at least one batch. Otherwise
+ * the entries that it follows could leave nothing for its own producers. */
+bool wal_pacing_admits(const struct wal_pacing *p, uint64_t size);
+
+struct group;
+/* The same for a Raft group's shard, which also keeps the end of its log buffer
+ * for the others. After false, wait with raft_host_on_room. */
+bool group_admits_heavy(struct group *g, uint64_t size);
+void group_note_heavy(struct group *g, uint64_t size);
+
+#endif
