@@ -828,7 +828,12 @@ static uint64_t needed_at_age_ms(const struct partition *p)
         uint64_t lag = (uint64_t)c->max_compaction_lag_ms / PROMISED_TIME_PART;
         ms = lag < ms ? lag : ms;
     }
-    return ms;
+    /* Retention and rolls see only flushed records. */
+    if (c->cleanup_delete && c->retention_ms >= 0 &&
+        (uint64_t)c->retention_ms < ms) {
+        ms = (uint64_t)c->retention_ms;
+    }
+    return (uint64_t)c->segment_ms < ms ? (uint64_t)c->segment_ms : ms;
 }
 
 void flush_maintain(struct partition *p)

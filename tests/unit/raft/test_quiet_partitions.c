@@ -101,6 +101,17 @@ START_TEST(test_quiet__a_trimmed_partition_does_not_wait_its_turn)
 }
 END_TEST
 
+START_TEST(test_quiet__retention_does_not_wait_for_a_turn)
+{
+    begin(1000, "log.retention.ms=30000\n");
+    produce(1000, 200);
+    sim_run_for(sim, 45 * SIM_S);
+    for (int i = 0; i < 1000; i++) {
+        ck_assert_int_eq(replica(i)->log.start.v, 2);
+    }
+}
+END_TEST
+
 static void trim_all(struct env *env, void *partitions)
 {
     (void)env;
@@ -247,6 +258,7 @@ int main(void)
     tcase_add_test(c, test_quiet__idle_partitions_add_little_to_a_load);
     tcase_add_test(c, test_quiet__erasure_of_many_partitions_is_on_time);
     tcase_add_test(c, test_quiet__a_stop_does_not_grow_with_the_partitions);
+    tcase_add_test(c, test_quiet__retention_does_not_wait_for_a_turn);
     suite_add_tcase(suite, c);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

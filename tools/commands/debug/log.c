@@ -218,7 +218,8 @@ static int walk(struct cli *cli, bool quiet)
         return cli_fail(
             cli, EXIT_NOT_FOUND,
             "No log segment found at %s. Specify a partition directory "
-            "(partitions/TOPIC-N.* in log.dirs) or a .log file.",
+            "(partitions/TOPIC-N.* in log.dirs) or a .log file. Recent records "
+            "may still be only in the write-ahead log.",
             path);
     }
     if (e != ERR_OK) {
