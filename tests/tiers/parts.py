@@ -52,8 +52,9 @@ CHAOS_COMMAND = "tests/integration/test_chaos_command.py"
 LONG_FOLDERS = ("backup", "links", "monitoring", "registry", "tier")
 SUITE = "{python} tests/harness/run.py --build {build} --port {port} --set "
 UPGRADE = "{python} tests/operations/upgrade_test.py --build {build} --port {port} --patience 3"
-REHEARSAL = ("make/deps.sh e2fsprogs && {make} {build}/bench/slow_volume &&"
-             " {python} tests/fault/rehearsal/rehearsal.py --build {build} --port {port}")
+ON_VOLUMES = "make/deps.sh e2fsprogs && {make} {build}/bench/slow_volume && {python} tests/fault/"
+OVERLOAD = ON_VOLUMES + "overload/overload.py --build {build} --port {port}"
+REHEARSAL = ON_VOLUMES + "rehearsal/rehearsal.py --build {build} --port {port}"
 CHAOS_SECONDS = os.environ.get("JEPSEN_TIME")
 SKIPPED = 77  # the exit status of a part that cannot run here
 QUICK = ("unit-quick", "sim-quick", "lint-quick", "quick-start")
@@ -181,6 +182,8 @@ PARTS = [
          REHEARSAL + " --short", root=True),
     Part("rehearsal-wide", CI, CLUSTER, "the same with many quiet partitions and groups",
          REHEARSAL + " --short --wide", root=True),
+    Part("overload", CI, CLUSTER, "producers that offer too much are only slowed",
+         OVERLOAD + " --short --disk 10 --seconds 8", root=True),
     Part("chaos-txn", CI, CLUSTER, "faults under a transactional workload",
          "{make} jepsen WORKLOAD=txn TIME=40 SEED=3 PACE=fast RATE=30"
          " NEMESIS=kill,pause,reset,rolling ARGS='--clients 2'", root=True),
@@ -288,6 +291,9 @@ PARTS = [
          REHEARSAL, root=True),
     Part("rehearsal-wide-timed", ALL, BENCHMARK, "the same with 3,000 partitions and 3,000 IOPS",
          REHEARSAL + " --wide", root=True),
+    Part("overload-timed", ALL, BENCHMARK, "ten minutes at twice the volumes' rate", OVERLOAD,
+         root=True),
+    fault("crowds", "crowds.py", "600 requests of any API at once do not hold the event loop"),
     fault("turn-test", "turns.py", "no request holds the event loop for long"),
     fault("memory-test", "memory.py", "resident memory stays within the stated bound"),
     fault("soak", "soak.py --binary {build}/flotilla",

@@ -9,7 +9,6 @@ void work_budget_spend(struct env *env, size_t steps)
         b->begun_ns = env_now_ns(env);
     }
     b->steps += steps;
-    b->most_steps = b->steps > b->most_steps ? b->steps : b->most_steps;
 }
 
 bool work_budget_is_spent(const struct env *env)
@@ -22,11 +21,6 @@ bool work_budget_is_spent(const struct env *env)
 bool work_budget_has_backlog(const struct env *env)
 {
     return env->budget.has_backlog;
-}
-
-uint64_t work_budget_most_steps(const struct env *env)
-{
-    return env->budget.most_steps;
 }
 
 void work_budget_renew(struct env *env)

@@ -18,7 +18,6 @@
 
 struct work_budget {
     uint64_t steps, begun_ns; /* of this phase */
-    uint64_t most_steps;      /* of any phase */
     bool has_backlog;
 };
 
@@ -26,8 +25,6 @@ void work_budget_spend(struct env *env, size_t steps);
 bool work_budget_is_spent(const struct env *env);
 /* Whether timers were left for the next iteration. */
 bool work_budget_has_backlog(const struct env *env);
-/* The most steps that a phase has taken. */
-uint64_t work_budget_most_steps(const struct env *env);
 /* For the event loop: a phase begins. */
 void work_budget_renew(struct env *env);
 

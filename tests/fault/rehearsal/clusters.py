@@ -12,6 +12,7 @@ from soak import memory_cgroup
 from suite_security import Authority
 from timed import volumes
 
+DEVICES = "/dev/fuse", "/dev/loop-control"
 VOLUME_BYTES = 8 << 30
 MEMORY = 2 << 30
 DEFINES = ["log.cleaner.backoff.ms=1000", "log.retention.ms=60000", "log.segment.bytes=6000000",

@@ -28,7 +28,7 @@ from typing import NamedTuple
 HERE = Path(__file__).resolve().parent
 sys.path[:0] = [str(HERE.parents[1] / name)
                 for name in ("harness", "protocol", "fault", "compat", "bench", "tiers")]
-from clusters import Flotilla, Kafka, Machines  # noqa: E402
+from clusters import DEVICES, Flotilla, Kafka, Machines  # noqa: E402
 from harness import Report, die_with_parent, expect, run, until  # noqa: E402
 from jvm import java  # noqa: E402
 from members import TOLERATE_STALLS  # noqa: E402
@@ -39,7 +39,6 @@ MB = 1_000_000
 WAIT_LIMIT_MS = 2000
 START_LIMIT_S = 10
 QUIET_SHARE = 0.6
-DEVICES = "/dev/fuse", "/dev/loop-control"
 KINDS = {"produce", "consume", "commit", "transact", "light-connect",
          "java-produce", "java-consume", "java-commit", "java-transact"}
 WIDE_KINDS = {"trickle", "group-commit"}

@@ -321,6 +321,11 @@ START_TEST(test_can_be_freed_at_every_step_of_a_login)
 {
     bool completed = false;
     size_t bytes = 0;
+    /* A whole login lets the event loop allocate what it keeps. */
+    open_client(PROPERTIES(SASL, mechanisms[1], password));
+    send_metadata(calls, SOURCE_ANY_BROKER);
+    ck_assert(sim_run_while_not(sim, is_done, NULL, 20 * SIM_S));
+    close_client();
     for (int n = 0; !completed; n++) {
         open_client(PROPERTIES(SASL, mechanisms[1], password));
         send_metadata(calls, SOURCE_ANY_BROKER);

@@ -465,17 +465,34 @@ START_TEST(test_memory__a_pause_closes_only_clients_that_do_not_read)
 }
 END_TEST
 
+START_TEST(test_memory__a_response_that_the_broker_holds_back_closes_nothing)
+{
+    start_world(boot_good);
+    is_short = true;
+    ck_assert(may_gather(&bad[0], 1));
+    run_ms(5 * LIMIT_FRAME_STALL_MS);
+    ck_assert(!bad[0].gone);
+    sim_free(sim);
+}
+END_TEST
+
+static void open_deaf(struct env *env, void *arg)
+{
+    open_client(env, arg, act_few);
+}
+
 /* The connection opens at each phase of the timer that checks it. */
 START_TEST(test_memory__a_new_client_has_the_full_time_to_read)
 {
     start_world(boot_good);
     run_ms(2 * LIMIT_FRAME_STALL_MS + 250 * _i);
     is_short = true;
-    ck_assert(may_gather(&bad[0], 1));
-    run_ms(LIMIT_FRAME_STALL_MS - 200);
-    ck_assert(!bad[0].gone);
-    run_ms(LIMIT_FRAME_STALL_MS);
-    ck_assert(bad[0].gone && !good.gone);
+    sim_node_call(host, 0, open_deaf, &bad[0]);
+    run_ms(LIMIT_FRAME_STALL_MS - 100);
+    ck_assert_uint_eq(connections_count(all), 2);
+    run_ms(LIMIT_FRAME_STALL_MS + 200);
+    ck_assert_uint_eq(connections_count(all), 1);
+    ck_assert(!good.gone);
     sim_free(sim);
 }
 END_TEST
@@ -598,6 +615,7 @@ int main(void)
     tcase_add_test(tc, test_memory__long_answers_for_who_takes_them);
     tcase_add_test(tc, test_memory__answers_hold_their_own_bytes);
     tcase_add_test(tc, test_memory__wanted_elsewhere);
+    tcase_add_test(tc, test_memory__a_response_that_the_broker_holds_back_closes_nothing);
     tcase_add_test(tc,
                    test_memory__a_pause_closes_only_clients_that_do_not_read);
     tcase_add_loop_test(tc, test_memory__a_new_client_has_the_full_time_to_read,

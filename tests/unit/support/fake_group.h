@@ -17,6 +17,7 @@
 #include "raft/recovery/catchup.h"
 #include "raft/recovery/divergence.h"
 #include "raft/recovery/unusable.h"
+#include "raft/host/wal_pacing.h"
 #include "raft/wait_cause.h"
 #include "raft/host/disk.h"
 #include "raft/group.h"
@@ -684,6 +685,17 @@ void group_flush_resume(struct group *g)
 enum wait_cause group_commit_wait(const struct group *g, log_index index)
 {
     return g->durable.v < index.v ? WAIT_WAL_WRITE : WAIT_REPLICATION;
+}
+
+bool group_admits_heavy(struct group *g, uint64_t size)
+{
+    (void)g, (void)size;
+    return true;
+}
+
+void group_note_heavy(struct group *g, uint64_t size)
+{
+    (void)g, (void)size;
 }
 
 enum wait_cause group_propose_wait(struct group *g, uint64_t size)
