@@ -476,7 +476,8 @@ static enum err propose(struct partition *p, struct partition_produce *req)
 static enum err propose_paced(struct partition *p,
                               struct partition_produce *req)
 {
-    bool is_heavy = !req->is_light && !req->own && req->ends == NULL;
+    bool is_heavy = !req->own && req->ends == NULL &&
+                    (!req->is_light || group_wal_is_crowded(p->group));
     if (is_heavy && !group_admits_heavy(p->group, req->size)) {
         return ERR_BUSY;
     }

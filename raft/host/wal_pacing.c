@@ -60,11 +60,17 @@ void wal_pacing_durable(struct wal_pacing *p, uint64_t position,
     }
 }
 
+bool wal_pacing_is_crowded(const struct wal_pacing *p)
+{
+    return p->position >= p->durable_position + WAL_PACING_RECORDS;
+}
+
 bool wal_pacing_admits(const struct wal_pacing *p, uint64_t size)
 {
     uint64_t limit =
         p->limit > WAL_PACING_BYTES_MIN ? p->limit : WAL_PACING_BYTES_MIN;
+    bool fits = p->total - p->durable_total + size <= limit ||
+        p->heavy_total - p->durable_heavy_total + size <= limit / OWN_PART;
     return p->heavy_position <= p->durable_position ||
-           p->total - p->durable_total + size <= limit ||
-           p->heavy_total - p->durable_heavy_total + size <= limit / OWN_PART;
+           (fits && !wal_pacing_is_crowded(p));
 }

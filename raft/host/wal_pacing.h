@@ -11,6 +11,9 @@
 
 #define WAL_PACING_MS 200
 #define WAL_PACING_BYTES_MIN ((uint64_t)1 << 20)
+/* Records complete together, so this bounds the event loop iteration that
+ * follows a write. */
+#define WAL_PACING_RECORDS 2048
 #define WAL_PACING_MARKS 64
 
 /* All zero is a new one. Totals count the bytes of all entries so far. */
@@ -33,6 +36,7 @@ void wal_pacing_appended(struct wal_pacing *p, uint64_t position, uint64_t size,
 void wal_pacing_note_heavy(struct wal_pacing *p, uint64_t size);
 void wal_pacing_durable(struct wal_pacing *p, uint64_t position,
                         uint64_t now_ms);
+bool wal_pacing_is_crowded(const struct wal_pacing *p);
 /* A broker always has a share of the limit, and at least one batch. Otherwise
  * the entries that it follows could leave nothing for its own producers. */
 bool wal_pacing_admits(const struct wal_pacing *p, uint64_t size);
@@ -41,6 +45,8 @@ struct group;
 /* The same for a Raft group's shard, which also keeps the end of its log buffer
  * for the others. After false, wait with raft_host_on_room. */
 bool group_admits_heavy(struct group *g, uint64_t size);
+/* Whether even light producers' batches must count as heavy. */
+bool group_wal_is_crowded(const struct group *g);
 void group_note_heavy(struct group *g, uint64_t size);
 
 #endif

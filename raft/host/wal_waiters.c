@@ -119,6 +119,11 @@ bool group_admits_heavy(struct group *g, uint64_t size)
     return !w->heavy_waits && !buffer_is_short(g->host);
 }
 
+bool group_wal_is_crowded(const struct group *g)
+{
+    return wal_pacing_is_crowded(&g->host->waiters.pacing);
+}
+
 void group_note_heavy(struct group *g, uint64_t size)
 {
     wal_pacing_note_heavy(&g->host->waiters.pacing, size);

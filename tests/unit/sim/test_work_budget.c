@@ -5,7 +5,7 @@
 #include "tests/sim/sim_env.h"
 
 #define JOBS 600
-#define PIECES 3
+#define PIECES 10
 #define PIECE_STEPS 1000
 
 static struct env *loop;
@@ -60,7 +60,7 @@ START_TEST(test_work_budget__bounds_an_iteration_and_lets_timers_pass)
     sim_run_for(sim, SIM_S);
     ck_assert_int_eq(n_done, JOBS * PIECES);
     ck_assert_int_lt(most_steps, WORK_BUDGET_STEPS + PIECE_STEPS);
-    ck_assert(done_at_tick > 0 && done_at_tick < JOBS);
+    ck_assert(done_at_tick % JOBS > 0); /* in the middle of a round */
     ck_assert(!work_budget_has_backlog(loop));
     sim_free(sim);
 }
