@@ -28,6 +28,7 @@ struct disk_look {
     bool needed;  /* a write needs the reserved space */
     bool refuses; /* creating a file fails, although bytes are free */
     enum err status;
+    unsigned dir;   /* the index of the directory that is measured */
     uint64_t taken; /* total bytes appended to the WALs when the check began */
     /* Unflushed bytes when the check began, which are subtracted from the free
      * space. A flush during the check makes the result too low, never too
@@ -66,8 +67,8 @@ struct temporary {
 
 struct disk_space {
     struct env *env;
-    char path[LIMIT_PATH]; /* path of the reserve file */
-    char dir[LIMIT_PATH];
+    char *dirs[LIMIT_DATA_DIRS];
+    unsigned n_dirs;
     unsigned n_shards;
     atomic_uint_fast64_t taken; /* total bytes appended by all shards */
     /* The value of `taken` at which client writes start to be rejected.
@@ -211,21 +212,35 @@ static void expire_returning(struct disk_space *s)
 }
 
 /* ---- on a worker --------------------------------------------------------- */
+static const char *measured_dir(const struct disk_space *s)
+{
+    return s->dirs[s->look.dir];
+}
+
+/* Sets the size of a file in `dir`; 0 deletes it. */
+static enum err reserve_in(const struct disk_space *s, const char *dir,
+                           const char *name, uint64_t bytes)
+{
+    char path[LIMIT_PATH];
+    int n = snprintf(path, sizeof path, "%s/%s", dir, name);
+    ASSERT(n > 0 && (size_t)n < sizeof path);
+    return env_fs_reserve(s->env, path, bytes);
+}
+
 /* Tries to create a file. The free byte count does not show that inodes or a
  * user's quota are exhausted. */
 static bool cannot_create_files(const struct disk_space *s)
 {
-    char path[LIMIT_PATH + sizeof TRIAL_FILE];
-    snprintf(path, sizeof path, "%s/" TRIAL_FILE, s->dir);
-    enum err e = env_fs_reserve(s->env, path, 1);
-    e = e == ERR_OK ? env_fs_reserve(s->env, path, 0) : e;
+    enum err e = reserve_in(s, measured_dir(s), TRIAL_FILE, 1);
+    e = e == ERR_OK ? reserve_in(s, measured_dir(s), TRIAL_FILE, 0) : e;
     return e == ERR_NOSPACE;
 }
 
 static void measure_space(struct disk_space *s)
 {
     struct disk_look *look = &s->look;
-    look->status = env_fs_space(s->env, s->dir, &look->total, &look->available);
+    look->status =
+        env_fs_space(s->env, measured_dir(s), &look->total, &look->available);
     if (look->status != ERR_OK) {
         return;
     }
@@ -246,11 +261,12 @@ static void measure_space(struct disk_space *s)
     if (look->kept == kept) {
         return;
     }
-    enum err e = env_fs_reserve(s->env, s->path, look->kept);
+    enum err e = reserve_in(s, measured_dir(s), KEPT_FILE, look->kept);
     if (e != ERR_OK) { /* Run without a reserve. A later check tries again. */
         look->kept = 0;
     }
-    look->status = env_fs_space(s->env, s->dir, &look->total, &look->available);
+    look->status =
+        env_fs_space(s->env, measured_dir(s), &look->total, &look->available);
 }
 
 static void check_run(struct env_work *work)
@@ -271,14 +287,15 @@ static void log_state(struct disk_space *s)
                  "the disk is full: it has free space, but no more files can "
                  "be created (check `df -i` and `quota`); writes are rejected "
                  "until files can be created again dir=%s",
-                 LOG_VALUE(s->dir));
+                 LOG_VALUE(measured_dir(s)));
         s->said_ms = now == 0 ? 1 : now;
     } else if (due && low) {
         log_warn("disk",
                  "the disk is full: writes are rejected until there is free "
                  "space; trim or delete topics, or enlarge the disk dir=%s "
                  "bytes_available=%llu bytes_needed=%lld bytes=%llu",
-                 LOG_VALUE(s->dir), (unsigned long long)s->look.available,
+                 LOG_VALUE(measured_dir(s)),
+                 (unsigned long long)s->look.available,
                  (long long)s->look.available - (long long)left_now(s) +
                      (long long)atomic_load(&s->margin),
                  (unsigned long long)s->look.total);
@@ -287,7 +304,8 @@ static void log_state(struct disk_space *s)
         log_info("disk",
                  "the disk has free space again; writes are accepted dir=%s "
                  "bytes_available=%llu",
-                 LOG_VALUE(s->dir), (unsigned long long)s->look.available);
+                 LOG_VALUE(measured_dir(s)),
+                 (unsigned long long)s->look.available);
         s->said_ms = 0;
     }
 }
@@ -297,10 +315,14 @@ static void apply_check(struct disk_space *s)
     const struct disk_look *look = &s->look;
     if (look->status != ERR_OK && look->status != s->last_status) {
         log_warn("disk", "cannot determine the free disk space: %s dir=%s",
-                 err_text(look->status), LOG_VALUE(s->dir));
+                 err_text(look->status), LOG_VALUE(measured_dir(s)));
     }
     s->last_status = look->status;
     if (look->status != ERR_OK) {
+        if (s->n_dirs > 1) { /* the others must outlive a lost directory */
+            s->look.dir = (look->dir + 1) % s->n_dirs;
+            s->look.kept = 1;
+        }
         return;
     }
     int64_t margin = (int64_t)disk_space_margin(look->total);
@@ -321,6 +343,9 @@ static void apply_check(struct disk_space *s)
 static void destroy(struct disk_space *s)
 {
     pthread_mutex_destroy(&s->temporary.mutex);
+    for (unsigned i = 0; i < s->n_dirs; i++) {
+        mem_free(s->dirs[i]);
+    }
     mem_free(s->shards);
     mem_free(s);
 }
@@ -380,10 +405,7 @@ struct disk_space *disk_space_new(struct env *env, const char *dir,
     s->n_shards = n_shards;
     pthread_mutex_init(&s->temporary.mutex, NULL);
     s->shards = mem_zalloc(n_shards * sizeof *s->shards);
-    int n = snprintf(s->dir, sizeof s->dir, "%s", dir);
-    ASSERT(n > 0 && (size_t)n < sizeof s->dir);
-    n = snprintf(s->path, sizeof s->path, "%s/" KEPT_FILE, dir);
-    ASSERT(n > 0 && (size_t)n < sizeof s->path);
+    s->dirs[s->n_dirs++] = mem_strdup(dir);
     s->look.kept = 1;
     s->look.needed = true;
     measure_space(s);
@@ -394,6 +416,13 @@ struct disk_space *disk_space_new(struct env *env, const char *dir,
     env_timer_init(env, &s->timer, tick, s);
     env_timer_start(&s->timer, TICK_MS);
     return s;
+}
+
+void disk_space_share(struct disk_space *space, const char *dir)
+{
+    ASSERT(!space->looking && space->n_dirs < LIMIT_DATA_DIRS);
+    space->dirs[space->n_dirs++] = mem_strdup(dir);
+    (void)!reserve_in(space, dir, KEPT_FILE, 0);
 }
 
 void disk_space_free(struct disk_space *space)

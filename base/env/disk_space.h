@@ -1,4 +1,4 @@
-/* Tracks the free space on a data directory's disk, and keeps a reserve.
+/* Tracks the free space on a data directory's file system, and keeps a reserve.
  *
  * WAL space can be reused only after its records are flushed to segments. If
  * the disk had no space for that flush, no leader could be elected, and nothing
@@ -26,6 +26,9 @@ enum disk_level { DISK_ROOM, DISK_LOW, DISK_FULL };
  * the reserve file if the disk is full, because startup needs a few blocks. */
 struct disk_space *disk_space_new(struct env *env, const char *dir,
                                   unsigned n_shards);
+/* Adds a directory that shares the free space, before the shards start. The
+ * disk needs only one reserve file, so this directory's is deleted. */
+void disk_space_share(struct disk_space *space, const char *dir);
 /* Call only after the other shards have stopped using `space`. */
 void disk_space_free(struct disk_space *space);
 

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/crc32c.h"
 #include "base/env/env_clock.h"
 #include "base/env/scheduler/env_device.h"
 #include "base/env/stored_file.h"
@@ -165,6 +166,16 @@ void env_read_submit(struct env *env, struct env_work *work)
     env->ops->read_submit(env, work);
 }
 
+void env_long_submit(struct env *env, struct env_work *work)
+{
+    if (env->ops->long_submit == NULL) {
+        env_read_submit(env, work);
+        return;
+    }
+    work->env = env;
+    env->ops->long_submit(env, work);
+}
+
 void env_disk_read_submit(struct env *env, const char *disk,
                           struct env_work *work)
 {
@@ -176,11 +187,60 @@ void env_disk_read_submit(struct env *env, const char *disk,
     env->ops->disk_read_submit(env, disk, work);
 }
 
+/* ---- what a device delivers ---------------------------------------------- */
+void env_note_io_end(struct env *env, _Atomic uint64_t *ns)
+{
+    if (env->ops->note_io_end != NULL) {
+        env->ops->note_io_end(env, ns);
+    } else {
+        *ns = env_now_ns(env);
+    }
+}
+
+void env_count_writes_in(struct env *env, const char *dir)
+{
+    ASSERT(env_is_current(env) && env->n_counted_dirs < LIMIT_DATA_DIRS);
+    env->counted_dirs[env->n_counted_dirs] =
+        (struct counted_dir){strlen(dir), crc32c(0, dir, strlen(dir))};
+    env->n_counted_dirs++;
+}
+
+uint64_t env_writes_counted(const struct env *env)
+{
+    return env->writes_counted;
+}
+
+static bool counts_writes(const struct env *env, const char *path)
+{
+    size_t length = strlen(path);
+    for (unsigned i = 0, n = env->n_counted_dirs; i < n; i++) {
+        const struct counted_dir *dir = &env->counted_dirs[i];
+        if (length >= dir->length && crc32c(0, path, dir->length) == dir->crc) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns `status`. */
+static enum err count_write(struct env *env, bool counts, enum err status)
+{
+    if (counts && status == ERR_OK) {
+        env->writes_counted++;
+    }
+    return status;
+}
+
 /* ---- files --------------------------------------------------------------- */
 enum err env_file_open(struct env *env, const char *path, int flags,
                        struct env_file **out)
 {
-    return env_file_ops(env, "file_open")->file_open(env, path, flags, out);
+    enum err e =
+        env_file_ops(env, "file_open")->file_open(env, path, flags, out);
+    if (e == ERR_OK) {
+        (*out)->counts_writes = counts_writes(env, path);
+    }
+    return e;
 }
 
 void env_file_close(struct env_file *file)
@@ -218,14 +278,16 @@ enum err env_file_pwritev(struct env_file *file, const struct iovec *iov,
     for (int i = 0; i < n_iov; i++) {
         io_slices_count(iov[i].iov_len);
     }
-    return correct_file_time(
-        file, env_file_ops(file->env, "file_pwritev")
-                  ->file_pwritev(file, iov, n_iov, offset, durable));
+    enum err e = env_file_ops(file->env, "file_pwritev")
+                     ->file_pwritev(file, iov, n_iov, offset, durable);
+    return correct_file_time(file,
+                             count_write(file->env, file->counts_writes, e));
 }
 
 enum err env_file_sync(struct env_file *file)
 {
-    return env_file_ops(file->env, "file_sync")->file_sync(file);
+    return count_write(file->env, file->counts_writes,
+                       env_file_ops(file->env, "file_sync")->file_sync(file));
 }
 
 enum err env_file_size(struct env_file *file, uint64_t *size)
@@ -443,7 +505,8 @@ void env_dirs_prepare(struct env *env, const char *const *paths, unsigned n)
 
 enum err env_dir_sync(struct env *env, const char *path)
 {
-    return env_file_ops(env, "dir_sync")->dir_sync(env, path);
+    return count_write(env, counts_writes(env, path),
+                       env_file_ops(env, "dir_sync")->dir_sync(env, path));
 }
 
 enum err env_fs_sync(struct env *env, const char *path)
@@ -478,6 +541,12 @@ bool env_same_device(struct env *env, const char *a, const char *b)
 {
     return env->ops->same_device != NULL &&
            env_file_ops(env, "same_device")->same_device(a, b);
+}
+
+bool env_same_space(struct env *env, const char *a, const char *b)
+{
+    return env->ops->same_space != NULL &&
+           env_file_ops(env, "same_space")->same_space(a, b);
 }
 
 enum err env_fs_reserve(struct env *env, const char *path, uint64_t bytes)

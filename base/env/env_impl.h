@@ -30,9 +30,12 @@ struct env_ops {
     void (*work_submit)(struct env *env, enum env_pool pool,
                         struct env_work *work);
     void (*read_submit)(struct env *env, struct env_work *work);
-    /* NULL: read_submit */
+    /* both NULL: read_submit */
+    void (*long_submit)(struct env *env, struct env_work *work);
     void (*disk_read_submit)(struct env *env, const char *disk,
                              struct env_work *work);
+    /* NULL: the I/O has ended when `run` returns */
+    void (*note_io_end)(struct env *env, _Atomic uint64_t *ns);
 
     enum err (*file_open)(struct env *env, const char *path, int flags,
                           struct env_file **out);
@@ -72,6 +75,7 @@ struct env_ops {
     enum err (*fs_space)(struct env *env, const char *path, uint64_t *total,
                          uint64_t *available);
     bool (*same_device)(const char *a, const char *b); /* NULL: none are */
+    bool (*same_space)(const char *a, const char *b);  /* NULL: none do */
     enum err (*fs_reserve)(struct env *env, const char *path, uint64_t bytes);
     enum err (*dir_lock)(struct env *env, const char *path);
 
@@ -122,9 +126,17 @@ struct env {
     _Atomic bool files_forbidden; /* env_thread.h */
     uint64_t file_error_ms;       /* no such error is logged before then */
     _Atomic int64_t wall_origin, expiry_origin; /* env_clock.h */
+    /* env_count_writes_in. An entry is complete before it is counted. */
+    struct counted_dir {
+        size_t length;
+        uint32_t crc; /* of the path */
+    } counted_dirs[LIMIT_DATA_DIRS];
+    _Atomic unsigned n_counted_dirs;
+    _Atomic uint64_t writes_counted;
 };
 struct env_file {
     struct env *env;
+    bool counts_writes;
 };
 struct env_stream {
     struct env *env;

@@ -23,6 +23,9 @@ void env_make_file_rule_fatal(void);
 /* Like env_work_submit with ENV_POOL_IO, for a job that a client waits for and
  * that only reads or computes. Such jobs have their own threads. */
 void env_read_submit(struct env *env, struct env_work *work);
+/* The same for a computation that may take more than a few milliseconds. Such
+ * jobs have their own threads too, so that short ones overtake them. */
+void env_long_submit(struct env *env, struct env_work *work);
 /* Call from an ENV_POOL_IO job that is about to wait for the network. A new
  * thread replaces the calling thread in the pool, so that disk jobs are not
  * delayed. The caller must limit the number of such jobs. */

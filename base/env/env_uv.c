@@ -18,6 +18,7 @@
 
 #include "base/assert.h"
 #include "base/env/env_uv_impl.h"
+#include "base/env/scheduler/volume.h"
 #include "base/mem.h"
 
 #define FATAL_EXIT 70 /* EX_SOFTWARE of sysexits.h */
@@ -438,6 +439,7 @@ const struct env_ops env_uv_ops = {
     .post = uv_env_post,
     .work_submit = uv_env_work_submit,
     .read_submit = uv_pool_submit_read,
+    .long_submit = uv_pool_submit_long,
     .disk_read_submit = uv_pool_submit_disk_read,
     .file_open = uv_file_open,
     .file_close = uv_file_close,
@@ -463,7 +465,8 @@ const struct env_ops env_uv_ops = {
     .dir_sync = uv_dir_sync,
     .fs_sync = uv_syncfs,
     .fs_sync_covers = uv_syncfs_covers,
-    .same_device = uv_same_device,
+    .same_device = volume_same_device,
+    .same_space = volume_same_space,
     .dir_remove = uv_dir_remove,
     .dir_list = uv_dir_list,
     .fs_space = uv_fs_space,

@@ -46,7 +46,7 @@ struct env_uv_machine env_uv_machine(const char *root);
 
 /* Whether it may have `n` more threads just now. What runs later needs those of
  * each env (one, and env_uv_thread_start's) and at least ENV_UV_THREADS for
- * each of three shared pools. */
+ * each of four shared pools. */
 #define ENV_UV_THREADS 4
 bool env_uv_threads_possible(unsigned n);
 /* The threads that each shared pool should have for so many shards. */

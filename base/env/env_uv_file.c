@@ -327,12 +327,6 @@ bool uv_file_has_links(struct env_file *file)
     return fstat(uv_file_fd(file), &st) != 0 || st.st_nlink > 1;
 }
 
-bool uv_same_device(const char *a, const char *b)
-{
-    struct stat x, y;
-    return stat(a, &x) == 0 && stat(b, &y) == 0 && x.st_dev == y.st_dev;
-}
-
 bool uv_path_is_missing(struct env *env, const char *path)
 {
     struct stat st;

@@ -76,6 +76,7 @@ void uv_work_ran(struct uv_env *env, struct env_work *work);
 /* env_uv_pool.c */
 void uv_pool_submit(struct uv_env *env, struct env_work *work);
 void uv_pool_submit_read(struct env *env, struct env_work *work);
+void uv_pool_submit_long(struct env *env, struct env_work *work);
 void uv_pool_submit_disk_read(struct env *env, const char *disk,
                               struct env_work *work);
 /* At each turn: sees to it that works are taken. Returns in how many ms it
@@ -111,7 +112,6 @@ enum err uv_file_time(struct env_file *file, int64_t *wall_ms);
 enum err uv_file_set_time(struct env_file *file, int64_t wall_ms);
 bool uv_file_has_links(struct env_file *file);
 enum file_place uv_file_place(struct env_file *file, const char *path);
-bool uv_same_device(const char *a, const char *b);
 bool uv_path_is_missing(struct env *env, const char *path);
 uint64_t uv_file_uncached(struct env_file *file, uint64_t offset,
                           uint64_t size);

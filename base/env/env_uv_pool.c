@@ -1,11 +1,13 @@
 /* The worker threads that all envs of a process share. One pool runs the jobs
  * of ENV_POOL_IO. Another runs those of env_read_submit, which therefore never
- * queue behind a write or an fsync. Each disk has a pool for its reads.
+ * queue behind a write or an fsync, and a third those of env_long_submit. Each
+ * disk has a pool for its reads.
  *
  * In each, a few threads per shard run jobs in FIFO order. A hung disk blocks
  * every thread that touches it. So when jobs are waiting and none has started
  * for a while, a thread is added, up to EXTRA_THREADS_MAX, and jobs for other
- * disks continue. */
+ * disks continue. Long computations get no further threads, because they wait
+ * only for the CPU. */
 #include <string.h>
 
 #include "base/assert.h"
@@ -28,6 +30,7 @@ static void run_work(struct env_work *work);
 
 static struct thread_pool io_pool = WORKER_POOL(ENV_UV_THREADS);
 static struct thread_pool read_pool = WORKER_POOL(ENV_UV_THREADS);
+static struct thread_pool long_pool = WORKER_POOL(ENV_UV_THREADS);
 static struct disk_pool {
     struct thread_pool pool;
     uint32_t name_crc;
@@ -64,6 +67,7 @@ void env_uv_pools_resize(unsigned n)
     pool_size = n;
     thread_pool_resize(&io_pool, n);
     thread_pool_resize(&read_pool, n);
+    thread_pool_resize(&long_pool, n);
     for (unsigned i = 0; i < n_disk_pools; i++) {
         thread_pool_resize(&disk_pools[i].pool, n);
     }
@@ -75,7 +79,8 @@ void env_worker_leave_pool(void)
     thread_pool_leave();
 }
 
-/* Uses the common read pool if `pool` is a disk's, and cannot have a thread. */
+/* Uses the common read pool if `pool` cannot have a thread, unless it is the
+ * pool for writes. */
 static void submit(struct thread_pool *pool, struct uv_env *env,
                    struct env_work *work)
 {
@@ -93,6 +98,11 @@ void uv_pool_submit(struct uv_env *env, struct env_work *work)
 void uv_pool_submit_read(struct env *env, struct env_work *work)
 {
     submit(&read_pool, uv_env_of(env), work);
+}
+
+void uv_pool_submit_long(struct env *env, struct env_work *work)
+{
+    submit(&long_pool, uv_env_of(env), work);
 }
 
 /* Needs no mutex: a pool is counted only once it is initialized. */

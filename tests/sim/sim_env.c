@@ -431,6 +431,22 @@ static void call_done(void *ctx)
     work->done(work);
 }
 
+static void op_note_io_end(struct env *env, _Atomic uint64_t *ns)
+{
+    sim_env_of(env)->node->sim->job->io_end_ns = ns;
+}
+
+/* The disk completes a job even while its node is paused. */
+static void job_note_io_end(struct sim_job *job)
+{
+    const struct sim_node *node = job->env->node;
+    if (job->io_end_ns != NULL &&
+        sim_disk_stalled_until(node->disk, job) <= node->sim->now_ns) {
+        *job->io_end_ns = node->sim->now_ns;
+        job->io_end_ns = NULL;
+    }
+}
+
 static void fire_job_done(struct sim_event *event)
 {
     struct sim_job *job = event->arg;
@@ -444,6 +460,7 @@ static void fire_job_done(struct sim_event *event)
             ->arg = job;
         return;
     }
+    job_note_io_end(job);
     job_forget(job);
     sim_disk_settle(node->disk, job);
     if (job->pool == ENV_POOL_LOG) {
@@ -536,6 +553,7 @@ static const struct env_ops sim_ops = {
     .post = op_post,
     .work_submit = op_work_submit,
     .read_submit = op_read_submit,
+    .note_io_end = op_note_io_end,
     .file_open = sim_file_open,
     .file_close = sim_file_close,
     .file_pread = sim_file_pread,
@@ -935,6 +953,9 @@ static bool event_admit(struct sim *sim, struct sim_event *event)
     }
     if (node->up && node->paused_until_ns > event->time_ns &&
         event->kind != SIM_EVENT_JOB_START) {
+        if (event->kind == SIM_EVENT_JOB_DONE) {
+            job_note_io_end(event->arg);
+        }
         event->time_ns = node->paused_until_ns;
         event->number = ++sim->next_number;
         if (event->kind == SIM_EVENT_TIMER) {

@@ -268,7 +268,7 @@ void sim_disk_copy_free(struct sim_disk_copy *copy);
 /* ---- crashes at chosen operations ---------------------------------------- */
 /* Calls `cb` after each operation that changes the disk (SIM_DISK_READ never
  * comes), from inside the node's code: nothing may be done there but look,
- * fork the process, and sim_crash_now. NULL: not any more. */
+ * fork the process, sim_node_pause and sim_crash_now. NULL: not any more. */
 void sim_disk_on_op(struct sim_node *node,
                     void (*cb)(void *arg, enum sim_disk_kind kind), void *arg);
 /* Un-synced writes and truncations, and un-synced names; and whether the newest

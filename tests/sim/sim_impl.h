@@ -171,11 +171,12 @@ struct sim_job {
     bool is_cut; /* a crash comes after the first `cut` of them */
     unsigned cut;
     uint64_t cost_ns;
-    uint64_t slice_bytes;      /* 0: its I/O is not sliced */
-    uint64_t delayed_until_ns; /* by sim_disk_delay */
-    bool mounted;              /* it was at the other file system */
-    struct sim_job *next;      /* in the log's queue */
-    struct sim_job *running;   /* in node->jobs */
+    _Atomic uint64_t *io_end_ns; /* env_note_io_end; may be NULL */
+    uint64_t slice_bytes;        /* 0: its I/O is not sliced */
+    uint64_t delayed_until_ns;   /* by sim_disk_delay */
+    bool mounted;                /* it was at the other file system */
+    struct sim_job *next;        /* in the log's queue */
+    struct sim_job *running;     /* in node->jobs */
 };
 
 /* ---- disk: sim_disk.c ---------------------------------------------------- */

@@ -354,7 +354,7 @@ static void know_own_names(const struct broker_config *config)
 /* Where they are missing later, nobody could say why the process ended. */
 static bool threads_are_there(const struct server *s)
 {
-    unsigned n = 2 * s->n_shards + 3 * ENV_UV_THREADS;
+    unsigned n = 2 * s->n_shards + 4 * ENV_UV_THREADS;
     if (!env_uv_threads_possible(n)) {
         cli_fail(s->cli, EXIT_FAILED,
                  "Cannot start the %u threads that the broker needs. Raise the "
@@ -371,7 +371,7 @@ static bool threads_are_there(const struct server *s)
 static void size_pools(const struct server *s)
 {
     unsigned each = env_uv_pool_threads(s->n_shards);
-    unsigned all = 2 * s->n_shards + 3 * each;
+    unsigned all = 2 * s->n_shards + 4 * each;
     if (each == ENV_UV_THREADS || env_uv_threads_possible(all)) {
         env_uv_pools_resize(each);
         return;

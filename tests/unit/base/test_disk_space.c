@@ -220,8 +220,9 @@ static bool is_missing;
 enum err failing_fs_space(struct env *env, const char *path, uint64_t *total,
                           uint64_t *available)
 {
-    return is_missing ? ERR_NOT_FOUND
-                      : real_fs_space(env, path, total, available);
+    return is_missing && strcmp(path, "/data") == 0
+               ? ERR_NOT_FOUND
+               : real_fs_space(env, path, total, available);
 }
 
 START_TEST(test_disk_space__a_failing_check_is_logged_once_per_outage)
@@ -234,6 +235,25 @@ START_TEST(test_disk_space__a_failing_check_is_logged_once_per_outage)
         sim_run_for(sim, 10 * SIM_S);
         ck_assert_int_eq(n_messages, outage);
     }
+}
+END_TEST
+
+static void do_share(struct env *env, void *arg)
+{
+    (void)arg;
+    ck_assert_int_eq(env_dir_make(env, "/second"), ERR_OK);
+    disk_space_share(space, "/second");
+}
+
+START_TEST(test_disk_space__a_lost_directory_does_not_blind_the_others)
+{
+    sim_run_for(sim, 50 * SIM_MS); /* between two checks */
+    sim_node_call(node, 0, do_share, NULL);
+    is_missing = true;
+    sim_run_for(sim, 2 * SIM_S);
+    fill(DISK - PART - MIB);
+    is_missing = false;
+    ck_assert(disk_space_runs_low(space));
 }
 END_TEST
 
@@ -375,6 +395,8 @@ int main(void)
     tcase_add_test(tc, test_disk_space__none_is_without_end);
     tcase_add_test(tc,
                    test_disk_space__a_failing_check_is_logged_once_per_outage);
+    tcase_add_test(tc,
+                   test_disk_space__a_lost_directory_does_not_blind_the_others);
     tcase_add_test(tc, test_copies__share_the_space_and_count_once);
     tcase_add_loop_test(tc, test_copies__give_way_before_clients_lack_space, 0,
                         2);

@@ -363,7 +363,11 @@ START_TEST(test_work__reads_do_not_wait_for_busy_workers)
     dones = 200 - HELD - 1;
     for (int i = 0; i < HELD; i++) {
         works[i] = (struct env_work){.run = on_run_held, .done = on_done};
-        env_work_submit(env, ENV_POOL_IO, &works[i]);
+        if (_i == 0) {
+            env_work_submit(env, ENV_POOL_IO, &works[i]);
+        } else {
+            env_long_submit(env, &works[i]);
+        }
     }
     read = (struct env_work){.run = on_run_read, .done = on_done};
     env_read_submit(env, &read);
@@ -1394,7 +1398,8 @@ int main(void)
     tcase_add_test(tc, test_work__some_hang);
     tcase_add_test(tc, test_work__network_waits_leave_every_worker_free);
     tcase_add_test(tc, test_work__pools_follow_the_number_of_shards);
-    tcase_add_test(tc, test_work__reads_do_not_wait_for_busy_workers);
+    tcase_add_loop_test(tc, test_work__reads_do_not_wait_for_busy_workers, 0,
+                        2);
     tcase_add_loop_test(tc, test_work__a_hung_disk_delays_no_other_reads, 0, 2);
     tcase_add_test(tc, test_file__open_read_write);
     tcase_add_test(tc, test_file__many_pieces);
