@@ -2,6 +2,7 @@
 
 #include <strings.h>
 
+#include "base/env/scheduler/env_device.h"
 #include "base/env/scheduler/io_scheduler.h"
 #include "base/log/log.h"
 #include "base/mem.h"
@@ -49,7 +50,9 @@ struct fitness_monitor {
     struct disk_meter disks[BROKER_SHARDS_MAX];
     struct shard_input *waits; /* one for each shard */
     struct wait_judge wait_judge;
-    struct device_meter device; /* the WAL's */
+    struct device_meter device, device_writes; /* the WAL's */
+    /* Each shard's newest env_writes_counted, and the increase in this tick. */
+    uint64_t writes_counted[BROKER_SHARDS_MAX], new_writes;
     /* For each directory, the counts of its device in the previous tick. */
     struct io_stats io[LIMIT_DATA_DIRS];
     struct fitness_outcome outcome;
@@ -77,6 +80,7 @@ struct sample_post {
     struct env_post post;
     struct broker_shard *shard;
     struct wal_sample wal;
+    uint64_t writes_counted;
     struct wait_input waits;
     int n_links;
     struct link_sample links[LIMIT_BROKERS];
@@ -89,6 +93,9 @@ static void sample_arrived(struct env_post *post)
     if (m != NULL) {
         disk_meter_tick(&m->disks[sample->shard->index], &sample->wal);
         shard_input_put(&m->waits[sample->shard->index], &sample->waits);
+        uint64_t *counted = &m->writes_counted[sample->shard->index];
+        m->new_writes += sample->writes_counted - *counted;
+        *counted = sample->writes_counted;
     }
     for (int i = 0; i < sample->n_links; i++) {
         struct member *peer = find(m, sample->links[i].node);
@@ -144,6 +151,7 @@ void fitness_sample(struct broker_shard *s)
     sample->post = (struct env_post){.cb = sample_arrived, .arg = sample};
     sample->shard = s;
     sample->wal = raft_host_sample_wal(s->host);
+    sample->writes_counted = env_writes_counted(s->env);
     sample_waits(s, &sample->waits);
     sample->n_links =
         transport_sample_links(s->transport, sample->links, LIMIT_BROKERS);
@@ -336,6 +344,11 @@ static void measure_load(struct fitness_monitor *m, struct wait_input *in,
         }
     }
     device_meter_tick(&m->device, bytes);
+    device_meter_tick(&m->device_writes, m->new_writes);
+    m->new_writes = 0;
+    in->disk_writes_per_s = device_meter_per_s(&m->device_writes, RATE_TICKS);
+    out->disk_writes_per_s =
+        device_meter_per_s(&m->device_writes, DEVICE_METER_TICKS);
     in->disk_kib_per_s = device_meter_kib_per_s(&m->device, RATE_TICKS);
     for (int i = 0; i < m->n; i++) {
         raise_to(

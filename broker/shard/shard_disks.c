@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
+#include "base/env/scheduler/env_device.h"
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "broker/broker_impl.h"
@@ -547,6 +548,9 @@ void shard_disks_start(struct broker_shard *s)
                                         .io = data_dir(dirs, i)->io,
                                         .failed = disk_failed,
                                         .arg = disk};
+        if (data_dir(dirs, i)->io == data_dir(dirs, 0)->io) {
+            env_count_writes_in(s->env, data_dir(dirs, i)->partitions);
+        }
     }
     env_timer_init(s->env, &disks->timer, close_failed_replicas, s);
     disks->diverged = diverged_start(s);

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/env/env_thread.h"
+#include "base/env/scheduler/env_device.h"
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "partition/limits.h"
@@ -31,8 +32,9 @@ struct disk_read {
     uint64_t begun;
     uint64_t advanced; /* when it began, or the read before it returned */
     bool overdue;
-    atomic_bool running; /* a thread has taken it */
-    uint64_t running_ms; /* when a sample first saw that; 0: none has */
+    atomic_bool running;       /* a thread has taken it */
+    uint64_t running_ms;       /* when a sample first saw that; 0: none has */
+    _Atomic uint64_t ended_ns; /* not 0: it waits only for the event loop */
 };
 
 static struct disk_read *read_at(struct partition_link *link)
@@ -239,6 +241,7 @@ static void read_run(struct env_work *work)
     struct disk_read *r = work->arg;
     atomic_store(&r->running, true);
     r->job->run(r->job);
+    env_note_io_end(work->env, &r->ended_ns);
 }
 
 static void read_done(struct env_work *work)
@@ -320,7 +323,9 @@ void disk_reads_sample(struct partition_shard *shard,
             struct disk_read *r = read_at(l);
             uint64_t *longest = &ms[raft_disk_index(d->disk)];
             r->running_ms = r->running_ms == 0 ? now : r->running_ms;
-            *longest = later(*longest, now - r->running_ms);
+            if (r->ended_ns == 0) {
+                *longest = later(*longest, now - r->running_ms);
+            }
         }
     }
 }

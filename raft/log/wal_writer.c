@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/crc32c.h"
+#include "base/env/scheduler/env_device.h"
 #include "base/env/scheduler/io_scheduler.h"
 #include "base/log/log.h"
 #include "raft/limits.h"
@@ -201,9 +202,8 @@ static bool round_write(struct wal *wal, const struct wal_flush *first)
     return result.runs == ERR_OK || result.image != ERR_OK;
 }
 
-static void flush_run(struct env_work *work)
+static void write_first(struct wal *wal)
 {
-    struct wal *wal = work->arg;
     const struct wal_flush *flush = wal->writer.queue;
     wal->writer.work_bypass_status = ERR_OK;
     wal->writer.work_logged_ns = 0;
@@ -224,6 +224,15 @@ static void flush_run(struct env_work *work)
     if (!flush->with_copy) {
         wal->writer.work_logged_ns = env_now_ns(wal->env) - start_ns;
     }
+}
+
+/* Timed here, so that a late event loop does not look like a slow disk. */
+static void flush_run(struct env_work *work)
+{
+    struct wal *wal = work->arg;
+    wal->writer.work_began_ns = env_now_ns(wal->env);
+    write_first(wal);
+    env_note_io_end(wal->env, &wal->writer.work_ended_ns);
 }
 
 static void flush_done(struct env_work *work);
@@ -362,10 +371,14 @@ static void flush_waits(struct wal *wal)
 static void write_complete(struct wal *wal)
 {
     struct wal_writer *w = &wal->writer;
-    uint64_t now_ns = env_now_ns(wal->env), ns = now_ns - w->submitted_ns;
+    uint64_t now_ns = env_now_ns(wal->env);
+    uint64_t ns = w->work_ended_ns - w->work_began_ns;
+    ASSERT(w->submitted_ns <= w->work_began_ns &&
+           w->work_began_ns <= w->work_ended_ns);
     uint64_t bytes_before = w->bytes_written + w->bytes_bypassed;
     histogram_add(&w->flush_times, ns);
-    w->recent_write_ns = (3 * w->recent_write_ns + ns) / 4;
+    w->recent_write_ns =
+        (3 * w->recent_write_ns + now_ns - w->submitted_ns) / 4;
     w->prev_crc = w->work_crc;
     w->prev_position = w->queue->position;
     write_retire(wal);
@@ -375,7 +388,7 @@ static void write_complete(struct wal *wal)
         .receipt_ns = wal_receipts_write_ns(&wal->receipts),
         .logged_ns = w->work_logged_ns};
     wal_bypass_observe(&wal->bypass, &sample);
-    io_note_commit(wal->options.io, now_ns, ns, sample.bytes);
+    io_note_commit(wal->options.io, w->work_ended_ns, ns, sample.bytes);
 }
 
 static void flush_done(struct env_work *work)

@@ -50,6 +50,8 @@ struct wal_writer {
     uint32_t work_crc;
     enum err work_status, work_bypass_status;
     uint64_t work_logged_ns; /* as in struct bypass_sample */
+    uint64_t work_began_ns;  /* on the WAL's thread */
+    _Atomic uint64_t work_ended_ns;
     uint64_t submitted_ns;
     bool no_space; /* the write failed because the device is full */
     struct env_timer space_timer;
@@ -61,8 +63,9 @@ struct wal_writer {
     struct env_timer attest_timer;
 
     uint64_t n_flushes, bytes_written, bytes_bypassed;
-    struct histogram flush_times;
-    uint64_t recent_write_ns; /* a moving average */
+    struct histogram flush_times; /* of the device alone */
+    /* A moving average, which includes the wait for the event loop. */
+    uint64_t recent_write_ns;
 };
 
 /* The position of the last record. */

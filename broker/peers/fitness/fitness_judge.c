@@ -55,6 +55,7 @@ static void measure_report(const struct fitness_report *r, uint32_t *of)
         r->waits.peak_ms > r->disk.peak_ms ? r->waits.peak_ms : r->disk.peak_ms;
     of[MEASURE_BROKER_PEAK_MS] = r->waits.broker_peak_ms;
     of[MEASURE_DISK_KIB] = r->load.disk_kib_per_s;
+    of[MEASURE_DISK_WRITES] = r->load.disk_writes_per_s;
     of[MEASURE_ACKED_KIB] = r->waits.per_s[WRITE_KIB];
     of[MEASURE_ACKED_BATCHES] = r->waits.per_s[WRITE_BATCHES];
     of[MEASURE_FUTILE] = r->load.demotion_is_futile;

@@ -89,20 +89,29 @@ void disk_meter_tick(struct disk_meter *m, const struct wal_sample *sample)
     }
 }
 
-void device_meter_tick(struct device_meter *m, uint64_t bytes)
+void device_meter_tick(struct device_meter *m, uint64_t count)
 {
-    memmove(m->bytes + 1, m->bytes, sizeof m->bytes - sizeof *m->bytes);
-    m->bytes[0] = bytes;
+    memmove(m->counts + 1, m->counts, sizeof m->counts - sizeof *m->counts);
+    m->counts[0] = count;
+}
+
+static uint64_t device_rate(const struct device_meter *m, int n_ticks)
+{
+    uint64_t sum = 0;
+    for (int i = 0; i < n_ticks; i++) {
+        sum += m->counts[i];
+    }
+    return sum * (SECOND_MS / FITNESS_TICK_MS) / (uint64_t)n_ticks;
+}
+
+uint32_t device_meter_per_s(const struct device_meter *m, int n_ticks)
+{
+    return (uint32_t)device_rate(m, n_ticks);
 }
 
 uint32_t device_meter_kib_per_s(const struct device_meter *m, int n_ticks)
 {
-    uint64_t bytes = 0;
-    for (int i = 0; i < n_ticks; i++) {
-        bytes += m->bytes[i];
-    }
-    return (uint32_t)((bytes >> 10) * (SECOND_MS / FITNESS_TICK_MS) /
-                      (uint64_t)n_ticks);
+    return (uint32_t)(device_rate(m, n_ticks) >> 10);
 }
 
 /* ---- a link -------------------------------------------------------------- */

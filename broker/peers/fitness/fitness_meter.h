@@ -20,13 +20,15 @@ struct disk_meter {
 };
 void disk_meter_tick(struct disk_meter *m, const struct wal_sample *sample);
 
-/* The bytes that a disk or a link has delivered in each recent tick. */
+/* The bytes or writes that a disk or a link has delivered in each recent tick.
+ */
 #define DEVICE_METER_TICKS (DISK_METER_SECONDS * 1000 / FITNESS_TICK_MS)
 struct device_meter {
-    uint64_t bytes[DEVICE_METER_TICKS]; /* the newest first */
+    uint64_t counts[DEVICE_METER_TICKS]; /* the newest first */
 };
-void device_meter_tick(struct device_meter *m, uint64_t bytes);
+void device_meter_tick(struct device_meter *m, uint64_t count);
 /* The rate over the newest ticks. */
+uint32_t device_meter_per_s(const struct device_meter *m, int n_ticks);
 uint32_t device_meter_kib_per_s(const struct device_meter *m, int n_ticks);
 
 struct link_meter {

@@ -66,6 +66,7 @@ void fitness_report_encode(const struct fitness_report *report,
     encode_waits(report, out);
     codec_put_u32(out, report->load.disk_kib_per_s);
     codec_put_bool(out, report->load.demotion_is_futile);
+    codec_put_u32(out, report->load.disk_writes_per_s);
 }
 
 static uint8_t get_below(struct reader *r, unsigned limit)
@@ -119,6 +120,9 @@ bool fitness_report_decode(struct reader *r, struct fitness_report *out)
     if (codec_ok(r) && !codec_done(r)) {
         out->load.disk_kib_per_s = codec_get_u32(r);
         out->load.demotion_is_futile = codec_get_bool(r);
+    }
+    if (codec_ok(r) && !codec_done(r)) {
+        out->load.disk_writes_per_s = codec_get_u32(r);
     }
     return codec_ok(r);
 }

@@ -7,8 +7,8 @@
  * u16 n, n bytes of padding. Release 0.4.0 ends here. Then struct wait_report:
  * u64 sequence, two u32 peaks, two u32 rates, u8 cause, u8 recovering, u8 wait
  * cause, u32 directories; and for each entry, u32 delay. Release 0.5.0 ends
- * here. Then struct load_report: u32 rate, u8 futile. Later versions may
- * append. */
+ * here. Then struct load_report: u32 rate, u8 futile. Release 0.6.0 ends here.
+ * Then u32 writes. Later versions may append. */
 #ifndef BROKER_PEERS_FITNESS_FITNESS_REPORT_H
 #define BROKER_PEERS_FITNESS_FITNESS_REPORT_H
 
@@ -45,8 +45,9 @@ struct wait_report {
 
 /* What tells a busy broker from a faulty one. Zero from an older release. */
 struct load_report {
-    uint32_t disk_kib_per_s; /* what the WAL's device delivers */
-    bool demotion_is_futile; /* see fitness_outcome_step */
+    uint32_t disk_kib_per_s;    /* what the WAL's device delivers */
+    bool demotion_is_futile;    /* see fitness_outcome_step */
+    uint32_t disk_writes_per_s; /* as MEASURE_DISK_WRITES */
 };
 
 enum link_quality {

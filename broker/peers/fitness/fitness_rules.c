@@ -28,7 +28,7 @@ struct condition {
 /* clang-format off */
 /* A disk that is slower than its peers for the same work is faulty. One that
  * does clearly more work is busy. */
-#define BUSY_DISK {MEASURE_DISK_KIB, BUSY_DISK_KIB, 125}
+#define BUSY_DISK {MEASURE_DISK_KIB, BUSY_DISK_KIB, 125}, {MEASURE_DISK_WRITES, BUSY_DISK_WRITES, 125}
 #define KEEPS_UP  {MEASURE_ACKED_KIB, 1024, 50}, {MEASURE_ACKED_BATCHES, 1000, 50}
 #define FUTILE    {MEASURE_FUTILE, 1, 0}
 

@@ -21,6 +21,7 @@ enum fitness_measure {
     MEASURE_PEAK_MS,        /* the longest recent wait of any kind */
     MEASURE_BROKER_PEAK_MS, /* the same, without flushes and directories */
     MEASURE_DISK_KIB,       /* per second, of the WAL's device */
+    MEASURE_DISK_WRITES,    /* per second, to the replicas on that device */
     MEASURE_ACKED_KIB,      /* per second; or sent, on a link that is full */
     MEASURE_ACKED_BATCHES,  /* per second */
     MEASURE_FUTILE,         /* 1: demoting it has only moved the trouble */
@@ -47,6 +48,9 @@ enum fitness_measure {
 #define MEASURE_UNKNOWN UINT32_MAX
 /* A device that delivers this many KiB per second can be merely busy. */
 #define BUSY_DISK_KIB 4096
+/* So can one that completes this many writes and fsyncs per second. The WAL's
+ * own do not count: a faster disk has more of them for the same load. */
+#define BUSY_DISK_WRITES 250
 /* How many times worse than most peers an unfit broker is. */
 #define OUTLIER_FACTOR 4
 

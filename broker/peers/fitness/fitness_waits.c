@@ -168,7 +168,8 @@ static uint32_t busy_followers(const struct fitness_subject *s, uint32_t ms)
     uint32_t n = 0;
     for (uint64_t left = s->peers; left != 0; left &= left - 1) {
         const uint32_t *of = s->all[__builtin_ctzll(left)].of;
-        n += of[MEASURE_DISK_KIB] >= BUSY_DISK_KIB &&
+        n += (of[MEASURE_DISK_KIB] >= BUSY_DISK_KIB ||
+              of[MEASURE_DISK_WRITES] >= BUSY_DISK_WRITES) &&
              of[MEASURE_PEAK_MS] > ms / OUTLIER_FACTOR;
     }
     return n;
@@ -226,6 +227,8 @@ void wait_judge_tick(struct wait_judge *j, const struct fitness_cluster *c,
     measure_waits(m, &in->requests.broker, own.of);
     own.of[MEASURE_DISK_KIB] =
         m->cause != WAIT_EVENT_LOOP ? in->disk_kib_per_s : 0;
+    own.of[MEASURE_DISK_WRITES] =
+        m->cause != WAIT_EVENT_LOOP ? in->disk_writes_per_s : 0;
     /* A full link also carries copies, and entries that are sent again. */
     if (m->cause == WAIT_REPLICATION ||
         own.of[MEASURE_LINK_WAIT_MS] >= SLOW_WAIT_MS) {

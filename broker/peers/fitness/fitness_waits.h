@@ -20,7 +20,7 @@ struct wait_input {
     struct flush_sample flushes[LIMIT_DATA_DIRS];
     /* What the WAL's device and the busiest link have delivered over
      * RATE_TICKS. Not set by the shards. */
-    uint32_t disk_kib_per_s, link_kib_per_s;
+    uint32_t disk_kib_per_s, disk_writes_per_s, link_kib_per_s;
 };
 
 /* The newest sample of one shard. Starts zeroed. */

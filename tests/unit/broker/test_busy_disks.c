@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/env/scheduler/env_device.h"
 #include "base/env/scheduler/io_scheduler.h"
 #include "base/mem.h"
 #include "broker/broker_impl.h"
@@ -223,6 +224,9 @@ START_TEST(test_busy_disks__a_small_backlog_does_not_wait_for_large_ones)
     sim_node_restart(units[2].node);
     ck_assert(
         sim_run_while_not(sim, small_ones_have_caught_up, NULL, 60 * SIM_S));
+    /* A catch-up's writes make the disk count as busy. */
+    ck_assert_uint_gt(env_writes_counted(sim_env(units[2].node, 0)),
+                      PARTITIONS);
     /* Each byte is counted when it is written, and when it is verified. */
     ck_assert_uint_lt(bytes_of(2, IO_COPY) / 2, 50 * MB);
     sim_free(sim);

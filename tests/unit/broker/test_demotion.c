@@ -4,6 +4,7 @@
 #include <check.h>
 #include <stdio.h>
 
+#include "base/mem.h"
 #include "broker/peers/peer_status.h"
 #include "broker/shard/shard.h"
 #include "partition/record/batch.h"
@@ -476,6 +477,79 @@ START_TEST(test_demotion__pauses_count_only_if_the_peers_have_none)
 }
 END_TEST
 
+/* The disk completes each write at once, but the event loop notices late. */
+static void delay_loop(void *node, enum sim_disk_kind kind)
+{
+    if (kind == SIM_DISK_WRITE) {
+        sim_node_pause(node, sim_now_ns(sim) + 80 * SIM_MS);
+    }
+}
+
+/* Produces through broker 1. Returns the first cause found in broker 0. */
+static enum fitness_cause produce_for(uint64_t seconds)
+{
+    uint64_t end_ns = sim_now_ns(sim) + seconds * SIM_S;
+    while (sim_now_ns(sim) < end_ns && verdict(1, 0).cause == FITNESS_OK) {
+        ck_assert_int_eq(produce(1, "t"), KAFKA_NONE);
+        sim_run_for(sim, 200 * SIM_MS);
+    }
+    return verdict(1, 0).cause;
+}
+
+START_TEST(test_demotion__a_late_event_loop_is_not_a_slow_disk)
+{
+    begin("");
+    sim_disk_on_op(units[0].node, delay_loop, units[0].node);
+    ck_assert_int_eq(produce_for(20), FITNESS_OK);
+    sim_disk_delay(units[0].node, false, SIM_DISK_WRITE, 80 * SIM_MS);
+    ck_assert_int_eq(produce_for(20), FITNESS_DISK_SLOW);
+    end();
+}
+END_TEST
+
+static bool writers_stop;
+
+static void write_small_file(struct env_work *work)
+{
+    ck_assert_int_eq(env_file_write_whole(work->env, work->arg, "x", 1),
+                     ERR_OK);
+}
+
+static void write_again(struct env_work *work)
+{
+    if (!writers_stop) {
+        env_work_submit(work->env, ENV_POOL_IO, work);
+    }
+}
+
+/* Small writes to many replicas, as in a wide catch-up. */
+static void start_writers(struct env *env, void *arg)
+{
+    (void)arg;
+    for (int i = 0; i < 40; i++) {
+        char path[64];
+        snprintf(path, sizeof path, "/data/partitions/small-%d", i);
+        struct env_work *work = mem_alloc(sizeof *work);
+        *work = (struct env_work){.run = write_small_file,
+                                  .done = write_again,
+                                  .arg = mem_strdup(path)};
+        env_work_submit(env, ENV_POOL_IO, work);
+    }
+}
+
+START_TEST(test_demotion__a_disk_with_many_small_writes_is_busy)
+{
+    begin("");
+    writers_stop = false;
+    sim_node_call(units[0].node, SHARDS - 1, start_writers, NULL);
+    sim_disk_delay(units[0].node, false, SIM_DISK_WRITE, 80 * SIM_MS);
+    ck_assert_int_eq(produce_for(15), FITNESS_OK);
+    writers_stop = true;
+    ck_assert_int_eq(produce_for(15), FITNESS_DISK_SLOW);
+    end();
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("demotion");
@@ -487,6 +561,8 @@ int main(void)
     tcase_add_test(
         c, test_demotion__clients_leave_a_stalled_broker_that_stays_listed);
     tcase_add_test(c, test_demotion__can_be_turned_off);
+    tcase_add_test(c, test_demotion__a_late_event_loop_is_not_a_slow_disk);
+    tcase_add_test(c, test_demotion__a_disk_with_many_small_writes_is_busy);
     tcase_add_test(c,
                    test_demotion__the_controller_moves_away_from_a_broken_link);
     tcase_add_test(c,

@@ -336,6 +336,24 @@ START_TEST(test_fitness__a_disk_that_delivers_more_is_busy)
 }
 END_TEST
 
+START_TEST(test_fitness__a_disk_that_completes_more_writes_is_busy)
+{
+    healthy(3);
+    latency(0, 200);
+    reports[0].load.disk_writes_per_s = 100; /* too few for a healthy disk */
+    ck_assert_str_eq(judge(1), "D..");
+    reports[0].load.disk_writes_per_s = 1000;
+    ck_assert_str_eq(judge(1), "...");
+    for (int i = 1; i < 3; i++) { /* the others do the same work faster */
+        reports[i].load.disk_writes_per_s = 1000;
+    }
+    ck_assert_str_eq(judge(1), "D..");
+    reports[0].load.disk_writes_per_s = 3000;
+    stall(0, 2000);
+    ck_assert_str_eq(judge(1), "S..");
+}
+END_TEST
+
 /* Broker 0 is demoted for `cause`, and broker 1 has the same trouble after
  * `later_ms`. */
 static bool is_futile(struct fitness_outcome *o, enum fitness_cause cause,
@@ -416,6 +434,27 @@ START_TEST(test_fitness__busy_disks_explain_the_waits_for_them)
     ck_assert_str_eq(wait_for(&s->ms, 3000, 20), "......");
     s->cause = WAIT_EVENT_LOOP;
     input.disk_kib_per_s = 10000;
+    ck_assert_str_eq(wait_for(&s->ms, 3000, 3), "R.....");
+}
+END_TEST
+
+START_TEST(test_fitness__many_writes_explain_the_waits_for_them)
+{
+    struct wait_sample *s = &input.requests.broker;
+    begin_waits();
+    healthy(6);
+    s->cause = WAIT_WAL_WRITE;
+    input.disk_writes_per_s = 1000;
+    ck_assert_str_eq(wait_for(&s->ms, 3000, 20), "......");
+    s->cause = WAIT_REPLICATION;
+    input.disk_writes_per_s = 0;
+    for (int i = 1; i <= 2; i++) {
+        reports[i].load.disk_writes_per_s = 1000;
+        reports[i].disk.peak_ms = 1000;
+    }
+    ck_assert_str_eq(wait_for(&s->ms, 3000, 20), "......");
+    s->cause = WAIT_EVENT_LOOP;
+    input.disk_writes_per_s = 2000;
     ck_assert_str_eq(wait_for(&s->ms, 3000, 3), "R.....");
 }
 END_TEST
@@ -727,16 +766,18 @@ START_TEST(test_fitness__reports_are_validated)
         3, QUALITY_STUCK, 4, true, FITNESS_ISOLATED, true, 900};
     reports[0].waits = (struct wait_report){
         true, 1, 2, 3, {4, 5}, FITNESS_DIRECTORY_SLOW, true, WAIT_DISK_READ, 6};
-    reports[0].load = (struct load_report){7, true};
+    reports[0].load = (struct load_report){7, true, 8};
     fitness_report_encode(&reports[0], 5, &b);
     size_t needed = 20 + 3 * 9, older = needed + 2 + 5; /* of release 0.4.0 */
     for (size_t size = 0; size <= b.size; size++) {
         struct reader r = codec_reader(b.data, size);
         bool ok = fitness_report_decode(&r, &out);
-        ck_assert(ok == (size == older || size == b.size - 5 /* of 0.5.0 */ ||
-                         size == b.size));
+        ck_assert(ok == (size == older || size == b.size - 9 /* of 0.5.0 */ ||
+                         size == b.size - 4 /* of 0.6.0 */ || size == b.size));
         ck_assert(!ok || out.waits.known == (size > older));
-        ck_assert(!ok || out.load.demotion_is_futile == (size == b.size));
+        ck_assert(!ok || out.load.demotion_is_futile == (size >= b.size - 4));
+        ck_assert(!ok ||
+                  out.load.disk_writes_per_s == (size == b.size ? 8 : 0));
     }
     fitness_report_encode(&out, 5, &again);
     ck_assert_mem_eq(b.data, again.data, b.size);
@@ -756,6 +797,8 @@ int main(void)
     TCase *c = tcase_create("fitness");
     tcase_set_timeout(c, 300);
     tcase_add_test(c, test_fitness__a_disk_is_compared_with_its_peers);
+    tcase_add_test(c, test_fitness__a_disk_that_completes_more_writes_is_busy);
+    tcase_add_test(c, test_fitness__many_writes_explain_the_waits_for_them);
     tcase_add_loop_test(c, test_fitness__all_blame_the_same_end_of_a_link, 0,
                         3);
     tcase_add_test(c, test_fitness__a_finding_reaches_the_far_end_of_a_cut);

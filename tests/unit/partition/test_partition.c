@@ -1080,6 +1080,32 @@ START_TEST(test_partition__recompression_waits_for_memory)
 }
 END_TEST
 
+static void sample_reads(void *ms)
+{
+    disk_reads_sample(w.shard, ms);
+}
+
+/* The event loop is late (0), or the disk is (1). */
+START_TEST(test_partition__a_read_waits_only_until_it_returns)
+{
+    uint64_t ms[LIMIT_DATA_DIRS] = {0};
+    world_begin(34);
+    produce_plain(1, 1000, 10);
+    settle_and_evict();
+    struct fetched f = fetch_req(0, 1000);
+    (_i == 0 ? sim_node_pause : sim_disk_stall)(w.node,
+                                                sim_now_ns(w.sim) + SIM_S);
+    sim_node_call(w.node, 0, call_fetch, &f);
+    for (uint64_t i = 1; i <= 2; i++) {
+        sim_at(w.sim, sim_now_ns(w.sim) + i * 400 * SIM_MS, sample_reads, ms);
+    }
+    sim_run_for(w.sim, 2 * SIM_S);
+    ck_assert_uint_eq(ms[0], _i == 0 ? 0 : 400);
+    ck_assert_int_eq(f.n_batches, 1);
+    world_end();
+}
+END_TEST
+
 START_TEST(test_partition__min_insync)
 {
     world_begin(13);
@@ -2103,6 +2129,8 @@ int main(void)
     tcase_set_timeout(tc, 120);
     tcase_add_test(tc, test_partition__produce_and_fetch);
     tcase_add_test(tc, test_partition__acks);
+    tcase_add_loop_test(tc, test_partition__a_read_waits_only_until_it_returns,
+                        0, 2);
     tcase_add_test(tc, test_partition__transfer_omits_expired_segments);
     tcase_add_test(tc, test_partition__transfer_reads_a_replaced_snapshot);
     tcase_add_test(tc, test_partition__a_lease_ends_during_a_flush);
