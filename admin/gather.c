@@ -193,7 +193,9 @@ static void add_cluster(struct gathering *g, struct broker_shard *s)
     struct data_dirs *dirs = broker_data_dirs(s->broker);
     for (int i = 0; i < data_dirs_count(dirs); i++) {
         n->offline_dirs += atomic_load(&data_dir(dirs, i)->failed);
-        disk_space_add_stats(data_dir(dirs, i)->space, &n->copies);
+        if (data_dir(dirs, i)->owns_space) {
+            disk_space_add_stats(data_dir(dirs, i)->space, &n->copies);
+        }
     }
     device_stats_gather(dirs, &n->devices);
     n->kept = shard_disks_kept(s);

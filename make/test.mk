@@ -105,6 +105,8 @@ $(B)/unit/%: private TEST_LIBS += -Wl,--wrap=_mark_point # support/mark_point.c
 $(B)/unit/test_file_jobs: private TEST_LIBS += -Wl,--wrap=env_work_submit
 $(B)/unit/test_removed_segments: private TEST_LIBS += -Wl,--wrap=env_work_submit \
   -Wl,--wrap=env_disk_read_submit
+$(B)/unit/test_batch_lanes: private TEST_LIBS += -Wl,--wrap=env_long_submit
+$(B)/unit/test_data_dirs: private TEST_LIBS += -Wl,--wrap=env_same_space
 $(B)/unit/test_disk_space: private TEST_LIBS += -Wl,--wrap=env_fs_space
 $(B)/sim_main: private SYSTEM_LIBS += $(FAST_LINKER)
 $(B)/fuzz_%: private SYSTEM_LIBS += $(FAST_LINKER)

@@ -693,6 +693,17 @@ void data_dirs_forget_missing(struct env *env, struct data_dirs *dirs)
     }
 }
 
+bool data_dirs_repeats_space(const struct data_dirs *dirs, int i)
+{
+    for (int k = 0; k < i; k++) {
+        if (dirs->all[k].space == dirs->all[i].space &&
+            !atomic_load(&dirs->all[k].failed)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool data_dirs_any_full(const struct data_dirs *dirs)
 {
     for (int i = 0; i < dirs->n; i++) {
@@ -804,6 +815,20 @@ static void log_missing(struct data_dirs *dirs)
     }
 }
 
+static void attach_space(struct env *env, unsigned n_shards,
+                         struct data_dirs *dirs, struct data_dir *dir)
+{
+    for (struct data_dir *other = dirs->all; other != dir; other++) {
+        if (other->owns_space && env_same_space(env, other->path, dir->path)) {
+            dir->space = other->space;
+            disk_space_share(dir->space, dir->path);
+            return;
+        }
+    }
+    dir->owns_space = true;
+    dir->space = disk_space_new(env, dir->path, n_shards);
+}
+
 static void attach_scheduler(struct env *env, const struct broker_config *c,
                              struct data_dirs *dirs, struct data_dir *dir)
 {
@@ -861,7 +886,7 @@ enum err data_dirs_open(struct env *env, const struct broker_config *c,
             /* A kill may have interrupted the creation of a replica's folder.
              */
             (void)!env_dir_sync(env, dir->partitions);
-            dir->space = disk_space_new(env, dir->path, n_shards);
+            attach_space(env, n_shards, dirs, dir);
             attach_scheduler(env, c, dirs, dir);
         }
     }
@@ -881,7 +906,7 @@ void data_dirs_free(struct data_dirs *dirs)
         mem_free(one);
     }
     for (int i = 0; i < dirs->n; i++) {
-        disk_space_free(dirs->all[i].space);
+        disk_space_free(dirs->all[i].owns_space ? dirs->all[i].space : NULL);
         io_scheduler_free(dirs->all[i].owns_io ? dirs->all[i].io : NULL);
         mem_free(dirs->all[i].path);
         mem_free(dirs->all[i].partitions);

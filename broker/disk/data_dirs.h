@@ -23,10 +23,11 @@
 struct data_dir {
     char *path, *partitions;
     struct uuid id; /* zero if the id could never be read */
+    /* Directories on one file system share it. NULL: failed at startup. */
     struct disk_space *space;
     /* Directories on one device share it. NULL: failed at startup. */
     struct io_scheduler *io;
-    bool owns_io;
+    bool owns_space, owns_io;
     /* The directory failed at startup or later; only a restart clears the
      * flag. */
     atomic_bool failed;
@@ -89,6 +90,9 @@ void data_dirs_forget_missing(struct env *env, struct data_dirs *dirs);
 bool data_dirs_list_is_missing(struct env *env, const struct data_dirs *dirs);
 MUST_USE enum err data_dirs_save_list(struct env *env,
                                       const struct data_dirs *dirs);
+/* Whether an earlier directory that has not failed has the same free space, so
+ * that a sum must skip this one. */
+bool data_dirs_repeats_space(const struct data_dirs *dirs, int i);
 /* Whether any directory is full, so that its replicas reject writes. */
 bool data_dirs_any_full(const struct data_dirs *dirs);
 /* Chooses the directory with the fewest replicas for a new replica, and

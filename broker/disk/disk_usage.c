@@ -22,7 +22,7 @@ int disk_usage_high_percent(const struct broker_shard *s)
         DISK_HIGH_KEY);
 }
 
-/* The sum of the directories. A replica must fit in one of them, and needs the
+/* The sum of the file systems. A replica must fit in one of them, and needs the
  * WAL in the first. */
 static struct placement_disk measure(const struct broker_shard *s)
 {
@@ -32,7 +32,7 @@ static struct placement_disk measure(const struct broker_shard *s)
     for (int i = 0; i < data_dirs_count(dirs); i++) {
         const struct data_dir *dir = data_dir(dirs, i);
         uint64_t total, available;
-        if (atomic_load(&dir->failed) ||
+        if (atomic_load(&dir->failed) || data_dirs_repeats_space(dirs, i) ||
             !disk_space_measured(dir->space, &total, &available)) {
             continue;
         }

@@ -326,6 +326,17 @@ static bool stays_dirty(struct group *g)
     return g->flush.dirty_ms != 0;
 }
 
+/* Data directories on one file system share their `space`. */
+static void report_owed(const struct raft_host *host, struct disk_space *space,
+                        uint64_t owed_on_first)
+{
+    uint64_t owed = space == host->options.space ? owed_on_first : 0;
+
+    for (const struct raft_disk *d = host->disks; d != NULL; d = d->next)
+        owed += d->space == space ? d->owed : 0;
+    disk_space_owed(space, host->options.shard, owed);
+}
+
 void settle_tick(struct raft_host *host)
 {
     const struct group_list *dirty = &host->lists[LIST_DIRTY];
@@ -350,10 +361,10 @@ void settle_tick(struct raft_host *host)
         settle_check(g);
     }
     owed += catchup_owed(host);
-    disk_space_owed(host->options.space, host->options.shard, owed);
+    report_owed(host, host->options.space, owed);
     flush_due_by_age(host, NULL, &host->flush.lane.aged_next_ms);
     for (struct raft_disk *d = host->disks; d != NULL; d = d->next) {
-        disk_space_owed(d->space, host->options.shard, d->owed);
+        report_owed(host, d->space, owed);
         flush_due_by_age(host, d, &d->lane->aged_next_ms);
     }
 }

@@ -127,6 +127,8 @@ static void answer_dir(struct dirs_call *call, int i,
     if (disk_space_measured(dir->space, &total, &available)) {
         out->total_bytes = (int64_t)total;
         out->usable_bytes = (int64_t)available;
+        out->repeats_space = call->in.mark_repeated_space &&
+                             data_dirs_repeats_space(broker_data_dirs(b), i);
     }
     out->topics = api_alloc(rq, (size_t)call->n_topics, sizeof *out->topics);
     for (int k = 0; k < call->n_topics; k++) {

@@ -1005,6 +1005,42 @@ START_TEST(test_data_dirs__a_move_does_not_fill_its_destination)
 }
 END_TEST
 
+static bool one_file_system;
+
+/* The linker sends every call of env_same_space here. */
+bool same_space(struct env *env, const char *a,
+                const char *b) __asm__("__wrap_env_same_space");
+
+bool same_space(struct env *env, const char *a, const char *b)
+{
+    (void)env, (void)a, (void)b;
+    return one_file_system;
+}
+
+START_TEST(test_data_dirs__one_file_system_owes_the_records_of_both)
+{
+    uint64_t total, available;
+    one_file_system = true;
+    more = "settle.interval.ms=60000\nwal.apart.bytes=100000000\n";
+    begin(5);
+    int32_t other = 1;
+    while (replica(0, other)->dir == replica(0, 0)->dir) {
+        other++;
+    }
+    value_bytes = 300000;
+    produce_to(0);
+    produce_to(other);
+    sim_run_for(sim, 3 * SIM_S);
+    for (int i = 0; i < 2; i++) {
+        struct disk_space *space = data_dir(units[0].broker->dirs, i)->space;
+        ck_assert(disk_space_measured(space, &total, &available));
+        ck_assert_uint_gt(available - disk_space_unclaimed(space), 600000);
+        ck_assert_uint_lt(available - disk_space_unclaimed(space), 900000);
+    }
+    sim_free(sim);
+}
+END_TEST
+
 struct change {
     struct metadata_call call;
     bool done;
@@ -1364,6 +1400,7 @@ int main(void)
     tcase_add_loop_test(c, test_data_dirs__a_move_does_not_fill_its_destination,
                         0, 2);
     tcase_add_test(c, test_data_dirs__power_fails_while_they_move);
+    tcase_add_test(c, test_data_dirs__one_file_system_owes_the_records_of_both);
     tcase_add_test(c, test_data_dirs__a_corrupt_identity_is_rewritten);
     suite_add_tcase(suite, c);
     SRunner *runner = srunner_create(suite);

@@ -62,6 +62,7 @@ static json_t *query_broker(const struct cli *cli, struct node *node,
     json_t *own = json_object();
     describe_log_dirs_request_init(&in);
     in.n_topics = -1; /* all topics */
+    in.mark_repeated_space = true;
     if (!node->up || node->settings.disk_high_percent == 0 ||
         !client_request(&call, &in, NULL, &out)) {
         return own;
@@ -83,8 +84,10 @@ static json_t *query_broker(const struct cli *cli, struct node *node,
                          dir->log_dir.n > 0 ? (int)dir->log_dir.n : 0,
                          dir->log_dir.n > 0 ? dir->log_dir.p : "");
             }
-            node->disk.total += dir->total_bytes;
-            node->disk.free += dir->usable_bytes;
+            if (!dir->repeats_space) {
+                node->disk.total += dir->total_bytes;
+                node->disk.free += dir->usable_bytes;
+            }
             if (writable > node->disk.writable) {
                 node->disk.writable = writable;
             }
