@@ -710,7 +710,8 @@ void produce_begin(struct partition *p, struct partition_produce *req)
     req->held_ms = 0;
     req->message = NULL;
     req->checked = req->on_worker = req->given_up = req->held = false;
-    req->packing = false;
+    req->lane = NULL;
+    req->probing = req->validated = false;
     req->pack_prev = req->pack_next = NULL;
     memset(&req->packed, 0, sizeof req->packed);
     memset(&req->verdict, 0, sizeof req->verdict);

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/env/env_clock.h"
+#include "base/env/env_thread.h"
 #include "base/feature_level.h"
 #include "base/mem.h"
 #include "partition/limits.h"
@@ -24,6 +25,13 @@ static bool needs_recompression(const struct partition_produce *req,
            (codec == CODEC_LZ4 &&
             compress_is_linked(codec, req->batch + BATCH_HEADER_SIZE,
                                req->size - BATCH_HEADER_SIZE));
+}
+
+/* Whether the batch has its verdict, and needs no recompression. */
+static bool is_complete(const struct partition_produce *req)
+{
+    return req->validated && (req->verdict.error != KAFKA_NONE ||
+                              !needs_recompression(req, codec_of(req)));
 }
 
 /* After a jump of all clocks, such as a resume from suspension, producers are
@@ -78,9 +86,6 @@ static bool validate_inline(struct partition *p, struct partition_produce *req)
     struct partition_shard *shard = p->shard;
     enum batch_codec codec = codec_of(req);
     size_t plain_max = LIMIT_BATCH_CHECKED;
-    if (needs_recompression(req, codec)) {
-        return false;
-    }
     if (codec != CODEC_NONE) {
         plain_max = inline_budget(shard);
         if (req->size > plain_max / 2) {
@@ -103,8 +108,9 @@ static void reject_recompressed(struct partition_produce *req,
     buffer_free(&req->packed);
 }
 
-static void recompress(struct partition_produce *req, enum batch_codec codec)
+static void recompress(struct partition_produce *req)
 {
+    enum batch_codec codec = codec_of(req);
     int level = compress_level(codec);
     if (req->packs) {
         codec = req->codec;
@@ -127,21 +133,33 @@ static void recompress(struct partition_produce *req, enum batch_codec codec)
     }
 }
 
+static void validate_up_to(struct partition_produce *req, size_t plain_max)
+{
+    struct buffer window = {0};
+    req->validated = batch_validate(req->batch, req->size, &req->limits,
+                                    plain_max, &window, &req->verdict);
+    buffer_free(&window);
+}
+
+static void probe_run(struct env_work *work)
+{
+    validate_up_to(work->arg, LIMIT_SHORT_JOB_BYTES);
+}
+
 static void validate_run(struct env_work *work)
 {
     struct partition_produce *req = work->arg;
-    struct buffer window = {0};
-    enum batch_codec codec = codec_of(req);
-    bool decided = batch_validate(req->batch, req->size, &req->limits,
-                                  LIMIT_BATCH_CHECKED, &window, &req->verdict);
+    if (!req->validated) {
+        validate_up_to(req, LIMIT_BATCH_CHECKED);
+    }
     /* LIMIT_BATCH_CHECKED is the highest limit, so the verdict is final. */
-    ASSERT(decided);
-    buffer_free(&window);
-    if (req->verdict.error == KAFKA_NONE && needs_recompression(req, codec)) {
-        recompress(req, codec);
+    ASSERT(req->validated);
+    if (!is_complete(req)) {
+        recompress(req);
     }
 }
 
+/* ---- lanes --------------------------------------------------------------- */
 /* Passes the validated batches to produce_checked, in order of arrival. */
 static void queue_drain(struct partition *p)
 {
@@ -156,6 +174,43 @@ static void queue_drain(struct partition *p)
     }
 }
 
+static enum lane_kind lane_of(const struct partition_produce *req)
+{
+    if (!needs_recompression(req, codec_of(req))) {
+        return LANE_LONG_CHECK;
+    }
+    bool slow = req->packs && (req->codec == CODEC_GZIP ||
+                               req->codec_level > compress_level(req->codec));
+    size_t most = slow ? LIMIT_SHORT_JOB_SLOW_BYTES : LIMIT_SHORT_JOB_BYTES;
+    return req->validated && req->size <= most &&
+                   req->verdict.plain_bytes <= most
+               ? LANE_SHORT_PACK
+               : LANE_LONG_PACK;
+}
+
+/* Queues the partition in the lane of its first waiting batch, once that is
+ * known. */
+static void lane_join(struct partition *p)
+{
+    struct validation *own = &p->validation;
+    if (own->lane == NULL && own->waiting != NULL && !own->waiting->probing) {
+        own->lane = &p->shard->validation.lanes[lane_of(own->waiting)];
+        DL_APPEND(own->lane->turns, own);
+    }
+}
+
+static void stop_waiting(struct partition_produce *req)
+{
+    struct validation *own = &req->partition->validation;
+    if (own->waiting == req && own->lane != NULL) {
+        DL_DELETE(own->lane->turns, own);
+        own->lane = NULL;
+    }
+    DL_DELETE2(own->waiting, req, pack_prev, pack_next);
+    req->pack_prev = NULL;
+    lane_join(req->partition);
+}
+
 static void validate_done(struct env_work *work);
 
 static void submit(struct partition_produce *req,
@@ -165,18 +220,35 @@ static void submit(struct partition_produce *req,
                         req);
 }
 
-/* Starts the oldest recompressions that memory allows. The batches that hold
- * the memory arrived earlier, so they never wait for these. */
-static void start_packing(struct shard_validation *v)
+/* Starts the batch whose turn it is, if workers and memory allow. */
+static bool lane_start(struct shard_validation *v, enum lane_kind kind)
 {
-    while (v->to_pack != NULL && v->n_packing < LIMIT_PACKING &&
-           v->packed_bytes < LIMIT_PACKED_BYTES) {
-        struct partition_produce *req = v->to_pack;
-        DL_DELETE2(v->to_pack, req, pack_prev, pack_next);
-        req->pack_prev = NULL;
-        req->packing = true;
-        v->n_packing++;
-        submit(req, validate_run);
+    struct validation_lane *lane = &v->lanes[kind];
+    if (lane->turns == NULL || lane->n_running == LIMIT_PACKING ||
+        (kind != LANE_LONG_CHECK && v->packed_bytes >= LIMIT_PACKED_BYTES)) {
+        return false;
+    }
+    struct partition_produce *req = lane->turns->waiting;
+    stop_waiting(req);
+    req->lane = lane;
+    lane->n_running++;
+    req->work = (struct env_work){
+        .run = validate_run, .done = validate_done, .arg = req};
+    if (kind == LANE_SHORT_PACK) {
+        env_read_submit(req->partition->env, &req->work);
+    } else {
+        env_long_submit(req->partition->env, &req->work);
+    }
+    return true;
+}
+
+static void lanes_start(struct shard_validation *v)
+{
+    for (bool started = true; started;) {
+        started = false;
+        for (enum lane_kind kind = 0; kind < LANE_KINDS; kind++) {
+            started |= lane_start(v, kind);
+        }
     }
 }
 
@@ -189,15 +261,42 @@ static void validate_done(struct env_work *work)
 {
     struct partition_produce *req = work->arg;
     struct partition *p = req->partition;
-    ASSERT(req->on_worker && !req->checked);
+    ASSERT(req->on_worker && !req->checked && req->pack_prev == NULL);
     req->checked = true;
     req->on_worker = false;
     struct shard_validation *v = &p->shard->validation;
     v->packed_bytes += req->packed.capacity;
-    v->n_packing -= req->packing;
+    if (req->lane != NULL) {
+        req->lane->n_running--;
+    }
     queue_drain(p);
-    start_packing(v);
+    lanes_start(v);
     partition_unref(p);
+}
+
+/* Replaces the verdict of an incomplete validation. */
+static void fail_withdrawn(struct partition_produce *req)
+{
+    req->verdict.error = KAFKA_NOT_LEADER_OR_FOLLOWER;
+    req->verdict.message = NULL;
+}
+
+static void probe_done(struct env_work *work)
+{
+    struct partition_produce *req = work->arg;
+    struct partition *p = req->partition;
+    bool withdrawn = req->pack_prev == NULL;
+    req->probing = false;
+    if (withdrawn && !is_complete(req)) {
+        fail_withdrawn(req);
+    } else if (!is_complete(req)) {
+        lane_join(p);
+        lanes_start(&p->shard->validation);
+        return;
+    } else if (!withdrawn) {
+        stop_waiting(req);
+    }
+    validate_done(work);
 }
 
 /* ---- public interface ---------------------------------------------------- */
@@ -208,7 +307,8 @@ void validate_begin(struct partition *p, struct partition_produce *req)
     req->packs = p->config.packs;
     req->codec = p->config.codec;
     req->codec_level = p->config.codec_level;
-    req->checked = validate_inline(p, req);
+    req->validated = validate_inline(p, req);
+    req->checked = is_complete(req);
     if (req->checked && list_empty(&p->validation.queue)) {
         produce_checked(p, req);
         return;
@@ -222,34 +322,41 @@ void validate_begin(struct partition *p, struct partition_produce *req)
     partition_ref(p);
     /* A coordinator's write never waits, because the batches that hold the
      * memory may be waiting for that coordinator. */
-    if (req->own || !needs_recompression(req, codec_of(req))) {
+    if (req->own) {
         submit(req, validate_run);
         return;
     }
-    DL_APPEND2(p->shard->validation.to_pack, req, pack_prev, pack_next);
-    start_packing(&p->shard->validation);
+    DL_APPEND2(p->validation.waiting, req, pack_prev, pack_next);
+    if (!req->validated && req->size <= LIMIT_SHORT_JOB_BYTES) {
+        req->probing = true;
+        partition_read_work(p->env, &req->work, probe_run, probe_done, req);
+        return;
+    }
+    lane_join(p);
+    lanes_start(&p->shard->validation);
+}
+
+static void withdraw(struct partition_produce *req)
+{
+    stop_waiting(req);
+    if (!req->probing) {
+        fail_withdrawn(req);
+        submit(req, validate_skip);
+    }
 }
 
 void validate_withdraw(struct partition_produce *req)
 {
     if (req->pack_prev != NULL) {
-        struct shard_validation *v = &req->partition->shard->validation;
-        DL_DELETE2(v->to_pack, req, pack_prev, pack_next);
-        req->pack_prev = NULL;
-        submit(req, validate_skip);
+        withdraw(req);
+        lanes_start(&req->partition->shard->validation);
     }
 }
 
 void validate_fail_waiting(struct partition *p)
 {
-    for (struct partition_link *l = p->validation.queue.next;
-         l != &p->validation.queue; l = l->next) {
-        struct partition_produce *req =
-            LINK_OF(struct partition_produce, link, l);
-        if (req->pack_prev != NULL) {
-            req->verdict.error = KAFKA_NOT_LEADER_OR_FOLLOWER;
-            validate_withdraw(req);
-        }
+    while (p->validation.waiting != NULL) {
+        withdraw(p->validation.waiting);
     }
 }
 
@@ -259,7 +366,7 @@ void validate_release(struct partition_produce *req)
     ASSERT(shard->validation.packed_bytes >= req->packed.capacity);
     shard->validation.packed_bytes -= req->packed.capacity;
     buffer_free(&req->packed);
-    start_packing(&shard->validation);
+    lanes_start(&shard->validation);
 }
 
 void validate_init(struct partition *p)
@@ -270,7 +377,10 @@ void validate_init(struct partition *p)
 void validate_free_shard(struct partition_shard *shard)
 {
     ASSERT(shard->validation.packed_bytes == 0);
-    ASSERT(shard->validation.to_pack == NULL);
+    for (enum lane_kind kind = 0; kind < LANE_KINDS; kind++) {
+        ASSERT(shard->validation.lanes[kind].turns == NULL);
+        ASSERT(shard->validation.lanes[kind].n_running == 0);
+    }
     buffer_free(&shard->validation.window);
 }
 
@@ -279,4 +389,6 @@ void validate_check(const struct partition *p)
     ASSERT(list_empty(&p->validation.queue) ||
            LINK_OF(struct partition_produce, link, p->validation.queue.next)
                ->on_worker);
+    ASSERT((p->validation.lane != NULL) ==
+           (p->validation.waiting != NULL && !p->validation.waiting->probing));
 }

@@ -18,9 +18,15 @@
 #define LIMIT_CHECK_TURN_BYTES ((size_t)512 << 10)
 /* Bytes of recompressed batches per shard that wait for space in the log.
  * Beyond this, further batches wait before they are recompressed. The batches
- * that are on a worker, at most LIMIT_PACKING, may exceed the limit. */
+ * that are on a worker, at most LIMIT_PACKING per lane, may exceed the limit.
+ */
 #define LIMIT_PACKED_BYTES ((size_t)64 << 20)
 #define LIMIT_PACKING 4
+/* The decompressed size up to which a batch is a short job for a worker.
+ * Clients with default settings stay below it. gzip and high compression levels
+ * are so slow that they have the second limit. */
+#define LIMIT_SHORT_JOB_BYTES ((size_t)1 << 20)
+#define LIMIT_SHORT_JOB_SLOW_BYTES ((size_t)32 << 10)
 /* The maximum size of a partition's list of closed segments. At 64 bytes per
  * segment it allows a million segments, already too many for one directory. */
 #define LIMIT_MANIFEST_BYTES ((size_t)64 << 20)

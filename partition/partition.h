@@ -273,10 +273,10 @@ struct partition_produce {
     bool packs;
     enum batch_codec codec;
     int codec_level;
-    /* links in the shard's queue for recompression; pack_prev is NULL outside
-     */
+    /* links in validation.waiting; pack_prev is NULL outside */
     struct partition_produce *pack_prev, *pack_next;
-    bool packing; /* it counts against LIMIT_PACKING */
+    struct validation_lane *lane; /* it runs in this lane; may be NULL */
+    bool probing, validated;
     bool checked, on_worker, given_up, held;
     bool slow;            /* it was reported as a slow request */
     struct buffer packed; /* takes the place of `batch` if there is something */
