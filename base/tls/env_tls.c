@@ -11,11 +11,20 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "base/tls/tls_hellos.h"
+#include "base/tls/tls_inputs.h"
 #include "base/tls/tls_session.h"
 
 /* Plaintext bytes per TLS record, and a record's maximum overhead. */
 #define RECORD_BYTES ((size_t)16 << 10)
 #define RECORD_EXTRA ((size_t)256)
+
+/* The reads and writes of a client that need no budget. */
+#define SMALL_READ ((size_t)2 << 10)
+#define SMALL_WRITE ((size_t)1 << 10)
+/* What the budget is charged for a handshake, and for an input buffer:
+ * OpenSSL's copy of a record, and a small read behind it. */
+#define HANDSHAKE_BYTES ((size_t)64 << 10)
+#define INPUT_BYTES ((size_t)20 << 10)
 
 /* Send buffers kept for reuse. An event loop iteration needs one per peer. */
 #define SPARES 4
@@ -35,6 +44,7 @@ struct tls_stream {
     struct env_stream *inner;
     struct tls_session *session; /* NULL: on a worker, or moved */
 
+    bool is_client; /* it is a stream of env_tls_accept */
     bool connected; /* an outgoing stream's TCP connection */
     bool shaking;
     struct tls_stream *prev, *next; /* links in env_tls.shaking */
@@ -64,6 +74,10 @@ struct tls_stream {
     struct env_write write;     /* the write to the inner stream */
     struct buffer sending;
     bool writing;
+
+    bool shares; /* it uses the shard's budget */
+    struct tls_input input;
+    size_t charged; /* its part of env_tls.buffered */
 };
 
 struct env_tls {
@@ -74,6 +88,9 @@ struct env_tls {
     unsigned n_turn;  /* handshake steps in the current iteration */
     struct env_timer next_turn;
     struct tls_hellos hellos;
+    struct env_tls_budget budget;
+    struct tls_inputs inputs;
+    size_t buffered, buffered_max; /* by the streams that share the budget */
     void (*closed)(void *arg);
     void *closed_arg;
     struct env_deferred finish;
@@ -95,9 +112,61 @@ static bool is_to_broker(const struct tls_stream *s)
     return !s->shaking && tls_session_is_broker(s->session);
 }
 
-static size_t piece_bytes(const struct tls_stream *s)
+/* ---- the budget ---------------------------------------------------------- */
+static size_t least(size_t a, size_t b)
 {
-    return is_to_broker(s) ? LIMIT_TLS_PEER_PIECE : LIMIT_TLS_PIECE;
+    return a < b ? a : b;
+}
+
+/* The size of the next read or write. It shrinks as the budget is used up. */
+static size_t piece_bytes(const struct tls_stream *s, size_t small)
+{
+    const struct env_tls *all = s->all;
+    if (!s->shares) {
+        return is_to_broker(s) ? LIMIT_TLS_PEER_PIECE : LIMIT_TLS_PIECE;
+    }
+    if (all->buffered + LIMIT_TLS_PIECE <= all->buffered_max / 2) {
+        return LIMIT_TLS_PIECE;
+    }
+    return all->buffered + RECORD_BYTES + RECORD_EXTRA <= all->buffered_max
+               ? RECORD_BYTES
+               : small;
+}
+
+static size_t read_bytes(const struct tls_stream *s)
+{
+    if (s->shaking && s->is_client) {
+        return SMALL_READ;
+    }
+    size_t n = piece_bytes(s, SMALL_READ);
+    /* Stop at the end of a record, where the buffer can pass to a waiter. */
+    return s->shares && tls_inputs_are_wanted(&s->all->inputs)
+               ? least(n, tls_session_record_left(s->session))
+               : n;
+}
+
+static void charge(struct tls_stream *s, size_t bytes)
+{
+    ASSERT(s->all->buffered >= s->charged);
+    s->all->buffered = s->all->buffered - s->charged + bytes;
+    s->charged = bytes;
+}
+
+static void charge_buffers(struct tls_stream *s)
+{
+    if (s->shares) {
+        charge(s, tls_session_buffered(s->session) + s->sending.capacity);
+    }
+}
+
+/* Returns to the budget what the stream no longer uses. */
+static void input_done(struct tls_stream *s)
+{
+    charge_buffers(s);
+    if (s->input.holds && !s->closing && !tls_session_has_input(s->session) &&
+        !s->all->budget.is_in_request(&s->base)) {
+        tls_inputs_release(&s->all->inputs, &s->input);
+    }
 }
 
 /* ---- writing ------------------------------------------------------------- */
@@ -138,24 +207,24 @@ static void advance_first_write(struct tls_stream *s, size_t size)
 
 /* Returns the plaintext of the next record: in place if one iovec fills it, or
  * else gathered from several. */
-static size_t next_record(struct tls_stream *s, const void **from)
+static size_t next_record(struct tls_stream *s, size_t most, const void **from)
 {
     struct plain_write *w = s->writes;
     size_t left = w->at == w->n ? 0 : w->iov[w->at].iov_len - w->done;
-    if (left >= RECORD_BYTES) {
+    if (left >= most) {
         *from = (const uint8_t *)w->iov[w->at].iov_base + w->done;
-        advance_first_write(s, RECORD_BYTES);
-        return RECORD_BYTES;
+        advance_first_write(s, most);
+        return most;
     }
     size_t n = 0;
     *from = s->all->record;
-    while ((w = s->writes) != NULL && n < RECORD_BYTES) {
+    while ((w = s->writes) != NULL && n < most) {
         if (w->at == w->n) { /* an empty write */
             finish_first_write(s);
             continue;
         }
         size_t take = w->iov[w->at].iov_len - w->done;
-        take = take < RECORD_BYTES - n ? take : RECORD_BYTES - n;
+        take = take < most - n ? take : most - n;
         memcpy(s->all->record + n,
                (const uint8_t *)w->iov[w->at].iov_base + w->done, take);
         n += take;
@@ -193,24 +262,30 @@ static void flush(struct tls_stream *s)
         send_out(s);
         return;
     }
-    size_t piece = piece_bytes(s), records = piece / RECORD_BYTES;
+    size_t piece = piece_bytes(s, SMALL_WRITE);
+    size_t record = least(piece, RECORD_BYTES), records = piece / record;
     if (s->writes != NULL && !s->failed) {
         size_t n = s->plain_bytes < piece ? s->plain_bytes : piece;
         struct buffer *out = tls_session_out(s->session);
         if (is_to_broker(s) && out->data == NULL && s->all->n_spare > 0) {
             *out = s->all->spare[--s->all->n_spare];
         }
-        (void)buffer_reserve(out, n + (n / RECORD_BYTES + 1) * RECORD_EXTRA);
+        n += (n / RECORD_BYTES + 1) * RECORD_EXTRA;
+        if (s->shares && out->data == NULL) { /* not rounded up */
+            *out = (struct buffer){.data = mem_alloc(n), .capacity = n};
+        }
+        (void)buffer_reserve(out, n);
     }
     for (size_t i = 0; i < records && s->writes != NULL && !s->failed; i++) {
         const void *from;
-        size_t n = next_record(s, &from);
+        size_t n = next_record(s, record, &from);
         if (n > 0 && !tls_session_write(s->session, from, n)) {
             s->failed = true;
             env_defer(s->base.env, &s->turn);
         }
     }
     send_out(s);
+    charge_buffers(s);
 }
 
 static void call_back(struct env_write **list, enum err status)
@@ -317,7 +392,15 @@ static void deliver(struct tls_stream *s)
 static void deliver_buffered(struct env_deferred *d)
 {
     struct tls_stream *s = d->arg;
-    deliver(s);
+    if (!s->shares || s->closing || s->input.holds) {
+        deliver(s);
+    } else if (tls_session_has_input(s->session) &&
+               tls_inputs_may_take(&s->all->inputs, &s->input)) {
+        /* The input arrived together with the end of the handshake. */
+        tls_inputs_take(&s->all->inputs, &s->input, 0);
+        deliver(s);
+    }
+    input_done(s);
     if (s->failed && s->started && !s->read_ended && !s->closing) {
         read_end(s, ERR_IO);
     }
@@ -339,9 +422,32 @@ static void tls_resume(struct env_stream *stream)
     struct tls_stream *s = tls_of(stream);
     if (s->paused && !s->closing) {
         s->paused = false;
+        tls_inputs_resumed(&s->all->inputs, &s->input);
         env_defer(s->base.env, &s->turn);
     }
 }
+
+static void input_wake(void *arg)
+{
+    struct tls_stream *s = arg;
+    env_defer(s->base.env, &s->turn);
+}
+
+static bool input_is_paused(void *arg)
+{
+    const struct tls_stream *s = arg;
+    return s->paused || s->read_ended || s->closing;
+}
+
+static void input_stalled(void *arg)
+{
+    struct tls_stream *s = arg;
+    s->all->budget.stalled(&s->base);
+    read_end(s, ERR_TIMEOUT);
+}
+
+static const struct tls_inputs_ops input_ops = {
+    .wake = input_wake, .is_paused = input_is_paused, .stalled = input_stalled};
 
 /* ---- closing ------------------------------------------------------------- */
 static void end(struct tls_stream *s)
@@ -350,6 +456,7 @@ static void end(struct tls_stream *s)
         return;
     }
     s->closing = true;
+    tls_inputs_release(&s->all->inputs, &s->input);
     if (!s->shaking) {
         tls_session_end(s->session);
     }
@@ -397,6 +504,10 @@ static void handshake_end(struct tls_stream *s)
 {
     unqueue(s);
     tls_hellos_cancel(&s->all->hellos, &s->hello);
+    if (tls_hellos_are_queued(&s->all->hellos) &&
+        !env_timer_running(&s->all->next_turn)) {
+        env_timer_start(&s->all->next_turn, 1);
+    }
     env_timer_stop(&s->deadline);
     DL_DELETE(s->all->shaking, s);
     s->all->n_shaking--;
@@ -545,14 +656,15 @@ static void resume_handshakes(struct env_timer *timer)
  * remote side may never read the replies. */
 static bool has_output_backlog(const struct tls_stream *s)
 {
-    return s->writing && tls_session_out(s->session)->size >= RECORD_BYTES;
+    return s->writing && tls_session_out(s->session)->size >=
+                             (s->shares ? RECORD_EXTRA : RECORD_BYTES);
 }
 
 /* A stream is still read while its hello is queued, so that a client that
  * disconnects costs no signature. */
 static bool handshake_reads(const struct tls_stream *s)
 {
-    return tls_hello_is_queued(&s->hello) ? s->hello_bytes < RECORD_BYTES
+    return tls_hello_is_queued(&s->hello) ? s->hello_bytes <= SMALL_READ
                                           : !s->queued && s->session != NULL;
 }
 
@@ -562,9 +674,10 @@ static struct iovec inner_alloc(struct env_stream *inner)
     bool reads = s->shaking ? handshake_reads(s)
                             : s->started && !s->paused && !s->read_ended;
     s->held = has_output_backlog(s);
-    return reads && !s->closing && !s->held
-               ? (struct iovec){s->all->piece, piece_bytes(s)}
-               : (struct iovec){NULL, 0};
+    reads = reads && !s->closing && !s->held &&
+            (!s->shares || tls_inputs_may_take(&s->all->inputs, &s->input));
+    return reads ? (struct iovec){s->all->piece, read_bytes(s)}
+                 : (struct iovec){NULL, 0};
 }
 
 static void inner_read(struct env_stream *inner, size_t size, enum err status)
@@ -586,6 +699,9 @@ static void inner_read(struct env_stream *inner, size_t size, enum err status)
         }
         return;
     }
+    if (s->shares) {
+        tls_inputs_take(&s->all->inputs, &s->input, size);
+    }
     tls_session_feed(s->session, s->all->piece, size);
     if (s->awaits_hello) {
         hello_read(s, size);
@@ -596,6 +712,7 @@ static void inner_read(struct env_stream *inner, size_t size, enum err status)
     }
     if (s->session != NULL) {
         tls_session_keep(s->session);
+        input_done(s);
     }
 }
 
@@ -630,6 +747,7 @@ static void inner_closed(struct env_stream *inner)
     if (s->session != NULL) {
         tls_session_free(s->session);
     }
+    charge(s, 0);
     mem_free(s);
     all->n_streams--;
     finish_when_empty(all);
@@ -681,6 +799,7 @@ static struct tls_stream *stream_new(struct env_tls *all,
     snprintf(s->base.peer, sizeof s->base.peer, "%s", peer);
     s->all = all;
     s->session = session;
+    s->input.arg = s;
     s->turn = (struct env_deferred){.cb = deliver_buffered, .arg = s};
     env_timer_init(all->env, &s->deadline, on_deadline, s);
     all->n_streams++;
@@ -704,7 +823,7 @@ static void accept_with_session(struct env_tls *all, struct env_stream *inner,
     s->inner = inner;
     s->cb = cb;
     s->cb_arg = arg;
-    s->awaits_hello = !tls_session_is_broker(session);
+    s->is_client = s->awaits_hello = !tls_session_is_broker(session);
     s->hello = (struct tls_hello){
         .session = &s->session, .done = hello_done, .arg = s};
     handshake_begin(s, ms);
@@ -788,6 +907,7 @@ void env_tls_move(struct env_stream *stream, struct env_tls *to,
 {
     struct tls_stream *s = tls_of(stream);
     ASSERT(stream->impl == &tls_impl && !s->shaking && !s->closing);
+    ASSERT(!s->shares);
     struct moving *m = mem_zalloc(sizeof *m);
     *m = (struct moving){.to = to, .accept = accept, .arg = arg};
     snprintf(m->peer, sizeof m->peer, "%s", stream->peer);
@@ -858,9 +978,35 @@ struct env_tls *env_tls_new(struct env *env)
     all->env = env;
     all->finish = (struct env_deferred){.cb = finish, .arg = all};
     env_timer_init(env, &all->next_turn, resume_handshakes, all);
-    all->hellos =
-        (struct tls_hellos){.env = env, .job_ended = run_hellos, .arg = all};
+    all->hellos = (struct tls_hellos){
+        .env = env, .job_ended = run_hellos, .arg = all, .begun_max = SIZE_MAX};
+    tls_inputs_init(&all->inputs, env, &input_ops);
     return all;
+}
+
+void env_tls_set_budget(struct env_tls *all,
+                        const struct env_tls_budget *budget)
+{
+    size_t third = budget->bytes / 3;
+    ASSERT(all->n_streams == 0 && third >= HANDSHAKE_BYTES);
+    all->budget = *budget;
+    all->hellos.begun_max = third / HANDSHAKE_BYTES;
+    all->inputs.max = third / INPUT_BYTES;
+    all->buffered_max = third;
+}
+
+void env_tls_share(struct env_stream *stream)
+{
+    struct tls_stream *s = tls_of(stream);
+    ASSERT(stream->impl == &tls_impl && s->is_client && !s->started);
+    ASSERT(s->all->budget.bytes > 0);
+    s->shares = true;
+}
+
+bool env_tls_is_waiting(const struct env_stream *stream)
+{
+    return stream->impl == &tls_impl &&
+           ((const struct tls_stream *)stream)->input.waits;
 }
 
 void env_tls_close(struct env_tls *all, void (*closed)(void *arg), void *arg)
@@ -878,7 +1024,9 @@ void env_tls_close(struct env_tls *all, void (*closed)(void *arg), void *arg)
 void env_tls_free(struct env_tls *all)
 {
     ASSERT(all->n_streams == 0 && !tls_hellos_are_running(&all->hellos));
+    ASSERT(all->buffered == 0);
     env_timer_stop(&all->next_turn);
+    tls_inputs_stop(&all->inputs);
     while (all->n_spare > 0) {
         buffer_free(&all->spare[--all->n_spare]);
     }

@@ -8,7 +8,8 @@
  *
  * Besides OpenSSL's memory, a connection buffers up to LIMIT_TLS_PIECE of
  * encrypted output, and as much input while its owner is not reading. Between
- * brokers the limit is LIMIT_TLS_PEER_PIECE. */
+ * brokers the limit is LIMIT_TLS_PEER_PIECE. The streams of env_tls_share take
+ * these buffers from their shard's budget, and only while they use them. */
 #ifndef BASE_TLS_ENV_TLS_H
 #define BASE_TLS_ENV_TLS_H
 
@@ -37,6 +38,27 @@ void env_tls_accept(struct env_tls *all, struct env_stream *inner,
                     struct tls_context *context, env_tls_cb cb, void *arg);
 /* Gets the subject of the client's certificate; see tls_session_subject. */
 MUST_USE bool env_tls_subject(const struct env_stream *stream, char **out);
+
+/* ---- the memory of many clients ------------------------------------------ */
+struct env_tls_budget {
+    /* A third each for handshakes, for records that are being received, and for
+     * large reads and writes. Without the first two a stream waits. Without the
+     * third it reads and writes in small pieces. */
+    size_t bytes;
+    /* Whether the stream's owner has read only part of a request. Such a stream
+     * keeps its buffer, so it never waits while its owner holds memory. */
+    bool (*is_in_request)(struct env_stream *stream);
+    /* Called before the stream fails with ERR_TIMEOUT, because its client
+     * stalled while others wait for its buffer. */
+    void (*stalled)(struct env_stream *stream);
+};
+/* Call before the first stream is accepted. */
+void env_tls_set_budget(struct env_tls *all,
+                        const struct env_tls_budget *budget);
+/* Makes a stream of env_tls_accept use the budget. Call before starting it. */
+void env_tls_share(struct env_stream *stream);
+/* Whether the stream waits for a buffer. False for a stream without TLS. */
+bool env_tls_is_waiting(const struct env_stream *stream);
 
 /* ---- between brokers ----------------------------------------------------- */
 /* As env_tls_accept, but the first message must arrive within

@@ -40,19 +40,39 @@ void tls_hellos_add(struct tls_hellos *all, struct tls_hello *hello)
 {
     ASSERT(!tls_hello_is_queued(hello) && *hello->session != NULL);
     hello->queued_ms = env_now_ms(all->env);
-    DL_APPEND(all->queue, hello);
+    if (hello->begun) {
+        DL_PREPEND(all->queue, hello);
+    } else {
+        DL_APPEND(all->queue, hello);
+    }
+}
+
+/* NULL if no hello may run. */
+static struct tls_hello *next_hello(const struct tls_hellos *all)
+{
+    struct tls_hello *first = all->queue;
+    if (first == NULL || first->begun) {
+        return first;
+    }
+    if (all->n_begun >= all->begun_max) {
+        return NULL;
+    }
+    bool overloaded =
+        env_now_ms(all->env) - first->queued_ms >= LIMIT_HELLO_FRESH_MS;
+    return overloaded ? first->prev : first;
 }
 
 void tls_hellos_run(struct tls_hellos *all)
 {
-    if (tls_hellos_are_running(all) || all->queue == NULL) {
+    struct tls_hello *hello;
+    if (tls_hellos_are_running(all) || next_hello(all) == NULL) {
         return;
     }
-    bool overloaded =
-        env_now_ms(all->env) - all->queue->queued_ms >= LIMIT_HELLO_FRESH_MS;
-    while (all->queue != NULL && all->n_running < LIMIT_TURN_HANDSHAKES) {
-        struct tls_hello *hello = overloaded ? all->queue->prev : all->queue;
+    while (all->n_running < LIMIT_TURN_HANDSHAKES &&
+           (hello = next_hello(all)) != NULL) {
         unqueue(all, hello);
+        all->n_begun += !hello->begun;
+        hello->begun = true;
         all->running[all->n_running].hello = hello;
         all->running[all->n_running++].session = *hello->session;
         *hello->session = NULL;
@@ -66,6 +86,8 @@ void tls_hellos_cancel(struct tls_hellos *all, struct tls_hello *hello)
     if (tls_hello_is_queued(hello)) {
         unqueue(all, hello);
     }
+    all->n_begun -= hello->begun;
+    hello->begun = false;
     for (int i = 0; i < all->n_running; i++) {
         if (all->running[i].hello == hello) {
             all->running[i].hello = NULL;

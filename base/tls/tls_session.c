@@ -13,6 +13,8 @@
 
 /* The first byte of every TLS connection. */
 #define RECORD_HANDSHAKE 0x16
+/* A record's header, which ends with the length of its body. */
+#define RECORD_HEADER 5
 /* A broker's host must be in subjectAltName, because the common name of a
  * client's certificate may also be a host name. */
 #define HOST_FLAGS X509_CHECK_FLAG_NEVER_CHECK_SUBJECT
@@ -25,6 +27,10 @@ struct tls_session {
     struct buffer kept; /* earlier input */
     size_t kept_at;     /* read position in `kept` */
     struct buffer out;
+    /* The last record of the input: the bytes of its header that have arrived,
+     * and the bytes of its body that have not. */
+    uint8_t n_header;
+    uint16_t body_left;
     bool any;      /* some input has arrived */
     uint8_t first; /* the first byte of input */
     bool either;   /* an incoming peer connection, which may be plaintext */
@@ -189,9 +195,46 @@ void tls_session_free(struct tls_session *s)
 }
 
 /* ---- network input and output -------------------------------------------- */
+static void follow_records(struct tls_session *s, const uint8_t *p, size_t size)
+{
+    for (size_t at = 0; at < size;) {
+        if (s->n_header < RECORD_HEADER) { /* the last two bytes remain */
+            s->body_left = (uint16_t)(s->body_left << 8 | p[at++]);
+            s->n_header++;
+        } else {
+            size_t n = least(size - at, s->body_left);
+            s->body_left = (uint16_t)(s->body_left - n);
+            at += n;
+        }
+        if (s->n_header == RECORD_HEADER && s->body_left == 0) {
+            s->n_header = 0;
+        }
+    }
+}
+
+size_t tls_session_record_left(const struct tls_session *s)
+{
+    return s->n_header < RECORD_HEADER ? (size_t)(RECORD_HEADER - s->n_header)
+                                       : s->body_left;
+}
+
+bool tls_session_has_input(const struct tls_session *s)
+{
+    return s->n_header > 0 || s->n_came > 0 || s->kept.size > 0 ||
+           SSL_pending(s->ssl) > 0;
+}
+
+size_t tls_session_buffered(const struct tls_session *s)
+{
+    return s->kept.capacity + s->out.capacity;
+}
+
 void tls_session_feed(struct tls_session *s, const void *p, size_t size)
 {
     ASSERT(s->n_came == 0);
+    if (!tls_session_is_broker(s)) {
+        follow_records(s, p, size);
+    }
     s->came = p;
     s->n_came = size;
     if (!s->any && size > 0) {

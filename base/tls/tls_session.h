@@ -37,6 +37,12 @@ void tls_session_free(struct tls_session *s);
  * tls_session_keep has copied the unread part. */
 void tls_session_feed(struct tls_session *s, const void *p, size_t size);
 void tls_session_keep(struct tls_session *s);
+/* For a session of tls_session_new: the bytes that complete the current
+ * record's header or body, and whether any input is still unread. */
+size_t tls_session_record_left(const struct tls_session *s);
+bool tls_session_has_input(const struct tls_session *s);
+/* The memory of the input and output that are buffered outside OpenSSL. */
+size_t tls_session_buffered(const struct tls_session *s);
 /* The bytes to send. The caller takes them after each of the calls below. */
 struct buffer *tls_session_out(struct tls_session *s);
 

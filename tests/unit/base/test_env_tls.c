@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/tls/env_tls.h"
+#include "base/tls/tls_inputs.h"
 #include "base/limits.h"
 #include "base/mem.h"
 #include "jepsen/support/random.h"
@@ -31,12 +32,21 @@ struct echo {
     struct env_stream *stream;
     struct env_timer resume;
     uint8_t piece[3000];
+    size_t received;
 };
 struct answer {
     struct env_write write;
     uint8_t bytes[];
 };
 static int n_echoes;
+/* The budget's tests treat every REQUEST bytes as one request. */
+#define REQUEST ((size_t)100000)
+static int n_in_request, most_in_request;
+
+static bool is_in_request(struct env_stream *stream)
+{
+    return ((struct echo *)env_stream_arg(stream))->received % REQUEST != 0;
+}
 
 static void on_resume(struct env_timer *timer)
 {
@@ -78,6 +88,12 @@ static void echo_read(struct env_stream *stream, size_t size, enum err status)
     if (status != ERR_OK) {
         env_stream_close(stream);
         return;
+    }
+    n_in_request -= is_in_request(stream);
+    e->received += size;
+    n_in_request += is_in_request(stream);
+    if (n_in_request > most_in_request) {
+        most_in_request = n_in_request;
     }
     echo_send(stream, e->piece, size);
 }
@@ -719,6 +735,158 @@ START_TEST(test_storm__the_server_stops_during_a_job)
 }
 END_TEST
 
+/* ---- the shard's budget -------------------------------------------------- */
+/* A third is one handshake, or INPUTS input buffers. */
+#define THIRD ((size_t)64 << 10)
+#define INPUTS 3
+static int n_stalled;
+
+static void count_stalled(struct env_stream *stream)
+{
+    (void)stream;
+    n_stalled++;
+}
+
+static void begin_shared_echo(struct env_stream *stream)
+{
+    env_tls_share(stream);
+    begin_echo(stream);
+}
+
+static void begin_with_budget(uint64_t seed)
+{
+    begin(seed, TLS_CLIENT_NONE);
+    n_stalled = n_in_request = most_in_request = 0;
+    given = begin_shared_echo;
+    env_tls_set_budget(all,
+                       &(struct env_tls_budget){.bytes = 3 * THIRD,
+                                                .is_in_request = is_in_request,
+                                                .stalled = count_stalled});
+}
+
+static void call_send_half(struct env *env, void *arg)
+{
+    (void)env;
+    tls_client_send(arg, long_answer, REQUEST / 2);
+}
+
+static void send_request(struct tls_client *c)
+{
+    sim_node_call(host, 0, call_send_half, c);
+    sim_node_call(host, 0, call_send_half, c);
+}
+
+/* The first request follows the handshake's last message at once. */
+static void send_once_connected(struct tls_client *c)
+{
+    if (c->shaken && c->arg == NULL) {
+        c->arg = c;
+        tls_client_send(c, long_answer, REQUEST);
+    }
+}
+
+START_TEST(test_budget__a_crowd_takes_turns_and_stays_connected)
+{
+    begin_with_budget((uint64_t)_i + 1);
+    for (int i = 0; i < CLIENTS; i++) {
+        clients[i].version = i % 2 == 0 ? TLS1_2_VERSION : TLS1_3_VERSION;
+        clients[i].news = send_once_connected;
+    }
+    connect_clients(0, CLIENTS);
+    sim_run_for(sim, 60 * SIM_S);
+    for (int i = 0; i < CLIENTS; i++) {
+        send_request(&clients[i]);
+    }
+    sim_run_for(sim, 60 * SIM_S);
+    for (int i = 0; i < CLIENTS; i++) {
+        ck_assert(!clients[i].ended);
+        ck_assert_uint_eq(clients[i].in.size, 2 * REQUEST);
+    }
+    ck_assert_int_eq(most_in_request, INPUTS);
+    end_clients();
+}
+END_TEST
+
+START_TEST(test_budget__a_stalled_client_is_closed_only_if_another_waits)
+{
+    begin_with_budget(1);
+    connect_clients(0, CLIENTS);
+    sim_run_for(sim, 10 * SIM_S);
+    for (int i = 0; i < INPUTS; i++) {
+        sim_node_call(host, 0, call_send_half, &clients[i]);
+    }
+    sim_run_for(sim, 3 * TLS_INPUT_STALL_MS * SIM_MS);
+    ck_assert_int_eq(n_stalled, 0);
+    send_request(&clients[INPUTS]);
+    sim_run_for(sim, 5 * SIM_S);
+    ck_assert_uint_eq(clients[INPUTS].in.size, REQUEST);
+    ck_assert_int_eq(n_stalled, INPUTS);
+    for (int i = 0; i < CLIENTS; i++) {
+        ck_assert_int_eq(clients[i].ended, i < INPUTS);
+    }
+    end_clients();
+}
+END_TEST
+
+#define UNREAD ((size_t)512 << 10)
+
+static void send_unread(struct env_stream *stream)
+{
+    static struct env_write writes[CLIENTS];
+    struct iovec iov = {long_answer, UNREAD};
+    begin_shared_echo(stream);
+    writes[n_given - 1] = (struct env_write){.cb = on_long};
+    env_stream_write(stream, &writes[n_given - 1], &iov, 1);
+}
+
+static void stop_reading(struct tls_client *c)
+{
+    c->deaf = c->in.size > 0;
+}
+
+START_TEST(test_budget__unread_responses_share_it)
+{
+    begin_with_budget(1);
+    given = send_unread;
+    for (int i = 0; i < CLIENTS; i++) {
+        clients[i].news = stop_reading;
+    }
+    connect_clients(0, CLIENTS);
+    sim_run_for(sim, 20 * SIM_S);
+    ck_assert_int_eq(n_given, CLIENTS);
+    size_t blocked = sim_node_bytes(server);
+    for (int i = 0; i < CLIENTS; i++) {
+        clients[i].news = NULL;
+        clients[i].deaf = false;
+        sim_node_call(host, 0, call_resume, &clients[i]);
+    }
+    sim_run_for(sim, 60 * SIM_S);
+    for (int i = 0; i < CLIENTS; i++) {
+        ck_assert_uint_eq(clients[i].in.size, UNREAD);
+    }
+    ck_assert_uint_gt(blocked, sim_node_bytes(server) + THIRD / 2);
+    ck_assert_uint_le(blocked, sim_node_bytes(server) + THIRD + CLIENTS * 2048);
+    end_clients();
+}
+END_TEST
+
+START_TEST(test_budget__a_handshake_waits_for_memory_without_timing_out)
+{
+    begin_with_budget(1);
+    clients[0].deaf = clients[1].deaf = true;
+    connect_clients(0, 2);
+    sim_run_for(sim, SIM_S);
+    connect_clients(2, 3);
+    sim_run_for(sim, LIMIT_HANDSHAKE_MS / 2 * SIM_MS);
+    ck_assert_int_eq(n_given, 0);
+    sim_run_for(sim, 2 * LIMIT_HANDSHAKE_MS * SIM_MS);
+    ck_assert_int_eq(n_given, 1);
+    ck_assert_int_eq(n_refused, 2);
+    connect_clients(3, CLIENTS);
+    end_clients();
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("env_tls");
@@ -739,6 +907,13 @@ int main(void)
     tcase_add_test(t, test_storm__a_signature_gives_a_client_its_time_again);
     tcase_add_loop_test(t, test_storm__order, 0, 2);
     tcase_add_test(t, test_storm__the_server_stops_during_a_job);
+    tcase_add_loop_test(t, test_budget__a_crowd_takes_turns_and_stays_connected,
+                        0, 2);
+    tcase_add_test(
+        t, test_budget__a_stalled_client_is_closed_only_if_another_waits);
+    tcase_add_test(t, test_budget__unread_responses_share_it);
+    tcase_add_test(
+        t, test_budget__a_handshake_waits_for_memory_without_timing_out);
     suite_add_tcase(s, t);
     SRunner *r = srunner_create(s);
     srunner_run_all(r, CK_NORMAL);
