@@ -156,6 +156,11 @@ const struct alert alerts[] = {
      "1m", "warning", "A copy of the cluster has used the same object store",
      "The earlier objects are no longer deleted. When only one cluster uses "
      "them, run `flotilla tier adopt` there."},
+    {"FlotillaConnectionsRejected",
+     "increase(flotilla_connections_rejected_total[5m]) > 0", "0m", "warning",
+     "{{ $labels.instance }} rejects clients at its limit {{ $labels.limit }}",
+     "flotilla_connection_limit has the limit's value, and the broker's log "
+     "names the clients. Raise the limit, or correct the clients."},
     {"FlotillaLoginsFail", "rate(flotilla_failed_logins_total[5m]) > 0.1",
      "10m", "warning",
      "{{ $labels.instance }} rejects {{ $value | humanize }} logins per second",

@@ -337,6 +337,9 @@ static void add_shard(struct env_post *post)
         net_stats_sum(g->n->net, front_stats(s));
         http_front_add_stats(s, &g->n->http);
         validator_add_stats(s, &g->n->validation);
+        if (s->index == 0) {
+            client_limit_stats_read(s, &g->n->client_limits);
+        }
     }
     if (s->host != NULL) {
         raft_host_stats(s->host, &g->n->raft);

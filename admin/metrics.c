@@ -147,6 +147,23 @@ static void connections_opened(struct page *p, const struct broker_stats *n)
     page_count(p, n->net->opened);
 }
 
+static void client_limits(struct page *p, const struct broker_stats *n)
+{
+    const struct client_limit_stats *l = &n->client_limits;
+    for (enum client_limit i = 0; l->known && i < CLIENT_LIMITS; i++) {
+        if (l->value[i] >= 0) {
+            page_count(p, (uint64_t)l->value[i], client_limit_name(i));
+        }
+    }
+}
+
+static void connections_rejected(struct page *p, const struct broker_stats *n)
+{
+    for (enum client_limit i = 0; i < CLIENT_LIMITS; i++) {
+        page_count(p, n->client_limits.rejections[i], client_limit_name(i));
+    }
+}
+
 static void throttled(struct page *p, const struct broker_stats *n)
 {
     page_count(p, n->net->throttled);
@@ -792,6 +809,13 @@ const struct metric metrics[] = {
     {"flotilla_connections_opened_total", COUNTER, {0}, EACH,
      "Connections opened", "Client connections accepted.",
      connections_opened},
+    {"flotilla_connection_limit", GAUGE, {"limit"}, EACH, NULL,
+     "Value of each limit at which the broker rejects or closes a client "
+     "connection. Absent for a limit that is not in effect.", client_limits},
+    {"flotilla_connections_rejected_total", COUNTER, {"limit"}, "sum",
+     "Connections rejected at a limit",
+     "Client connections that were rejected or closed at a limit.",
+     connections_rejected},
     {"flotilla_http_responses_total", COUNTER, {"status"}, "sum", NULL,
      "Responses of the REST API, the console and the schema registry.", http_responses},
     {"flotilla_http_request_seconds", HISTOGRAM, {"method"}, "sum", NULL,

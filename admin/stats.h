@@ -16,6 +16,7 @@
 #include "auth/certificates.h"
 #include "http/server/stats.h"
 #include "metadata/limits.h"
+#include "net/wire/client_limit_stats.h"
 #include "net/wire/stats.h"
 #include "partition/stats.h"
 #include "partition/storage/removal/kept_files.h"
@@ -38,6 +39,7 @@ struct broker_stats {
     } unfit[LIMIT_BROKERS];
     int n_unfit;
     struct net_stats *net;
+    struct client_limit_stats client_limits;
     struct http_stats http;
     struct certificate_stats certificates[CONFIG_LISTENERS_MAX];
     struct raft_stats raft;

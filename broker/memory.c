@@ -57,7 +57,7 @@ unsigned memory_peers(const struct broker_config *c)
     return n > 1 ? (unsigned)n - 1 : 0;
 }
 
-uint64_t memory_connection(const struct broker_config *c)
+static bool has_tls_listener(const struct broker_config *c)
 {
     struct config_listeners l;
     char why[512]; /* told by who starts the broker */
@@ -67,7 +67,17 @@ uint64_t memory_connection(const struct broker_config *c)
             tls = tls || l.listen[i].tls;
         }
     }
-    return MEMORY_CONNECTION + (tls ? MEMORY_TLS : 0);
+    return tls;
+}
+
+uint64_t memory_connection(const struct broker_config *c)
+{
+    return MEMORY_CONNECTION + (has_tls_listener(c) ? MEMORY_TLS_CLIENT : 0);
+}
+
+size_t memory_tls_budget(const struct broker_config *c)
+{
+    return share(c, 96, SIZE_MAX);
 }
 
 size_t memory_http_max(const struct broker_config *c)
@@ -144,7 +154,9 @@ uint64_t memory_bound(const struct broker_config *c, unsigned n_shards,
     uint64_t http = serves_http(c)
                         ? n_shards * MEMORY_HTTP_SHARD + MEMORY_HTTP_INSTANCES
                         : 0;
-    return memory_buffers(c, n_shards, n_peers) + http + memory_registry(c) +
+    uint64_t tls = has_tls_listener(c) ? n_shards * memory_tls_budget(c) : 0;
+    return memory_buffers(c, n_shards, n_peers) + http + tls +
+           memory_registry(c) +
            memory_compaction(
                broker_config_int(c, "log.cleaner.dedupe.buffer.size")) +
            n_shards *

@@ -9,6 +9,8 @@
  *   responses  large ones that are being built (net/wire/response_memory.c):
  * half of request.memory.bytes and as much for their encodings, and one in
  *              response.memory.bytes for the whole broker
+ *   TLS        three quarters of request.memory.bytes for the buffers that
+ *              clients' connections are using (base/tls/env_tls.h)
  *   routing    half of request.memory.bytes for forwarded requests, and half
  *              for their responses (net/route/README.md)
  *   HTTP       request bodies in three forms (JSON, records, batches), and
@@ -35,9 +37,10 @@
 #define MEMORY_SESSION ((uint64_t)400)
 #define MEMORY_PROCESS ((uint64_t)48 << 20)
 #define MEMORY_CONNECTION ((uint64_t)8 << 10)
-/* More, where it may speak TLS: what the library has of it, a record being
- * read, and pieces that wait on both ways (LIMIT_TLS_PIECE). Idle ones have a
- * tenth. */
+/* More for a client with TLS: OpenSSL's state, and the small pieces that need
+ * no budget. Its buffers are in memory_tls_budget. */
+#define MEMORY_TLS_CLIENT ((uint64_t)18 << 10)
+/* A TLS connection between brokers, with its buffers. */
 #define MEMORY_TLS ((uint64_t)176 << 10)
 #define MEMORY_PARTITION ((uint64_t)16 << 10)
 /* A shard's table of the clients of its topics. */
@@ -61,6 +64,8 @@ size_t memory_http_bodies_max(const struct broker_config *c);
 uint64_t memory_registry(const struct broker_config *c);
 /* Of all compactions, for a value of log.cleaner.dedupe.buffer.size. */
 uint64_t memory_compaction(int64_t configured);
+/* Of one shard: the buffers of its clients' TLS connections. */
+size_t memory_tls_budget(const struct broker_config *c);
 /* Of a connection, with the listeners that there are. */
 uint64_t memory_connection(const struct broker_config *c);
 /* Other brokers that the configuration names. */

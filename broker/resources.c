@@ -245,9 +245,12 @@ static void memory_fit(const struct machine *m, struct broker_config *c,
     if (n_shards > 1 && shards_with_client_limits(m, c, n_shards) == n_shards) {
         client_limits_fit(m, c);
         (void)shrink(m, c, n_shards, bound_fits);
-    } else if (shrink(m, c, n_shards, memory_suffices)) {
-        response_fit(m, c, n_shards);
-    } else { /* Shrinking the defaults was not enough, so warn the operator. */
+        return;
+    }
+    bool suffices = shrink(m, c, n_shards, memory_suffices);
+    response_fit(m, c, n_shards);
+    if (!suffices &&
+        memory_bound(c, n_shards, memory_peers(c), 0, 0) > bound_max(m)) {
         log_warn(
             "server",
             "the broker's memory limit is too high for the available memory: "
@@ -273,7 +276,7 @@ static uint64_t descriptors_fixed(const struct broker_config *c,
 {
     uint64_t logs = (uint64_t)(broker_config_int(c, "wal.bytes.max") /
                                broker_config_int(c, "wal.file.bytes"));
-    return PROCESS_DESCRIPTORS +
+    return PROCESS_DESCRIPTORS + RESOURCES_ADMIN_STREAMS +
            n_shards * (SHARD_DESCRIPTORS + resources_bypass_files(c) + logs);
 }
 
@@ -303,20 +306,24 @@ static void descriptors_fit(const struct machine *m, struct broker_config *c,
     ASSERT(e == ERR_OK);
 }
 
-uint64_t resources_streams(const struct machine *m,
-                           const struct broker_config *c, unsigned n_shards,
-                           const char **why)
+struct stream_limit resources_streams(const struct machine *m,
+                                      const struct broker_config *c,
+                                      unsigned n_shards)
 {
     uint64_t files = descriptors_for_files(c, n_shards);
     uint64_t left = m->descriptors > files ? m->descriptors - files : 0;
     uint64_t room = m->memory / 8 * CONNECTIONS_EIGHTHS / memory_connection(c);
     uint64_t n = left < room ? left : room;
-    *why = left < room ? "too many open files (the remaining descriptors are "
-                         "reserved for data): raise the limit (ulimit -n, or "
-                         "LimitNOFILE in the systemd unit)"
-                       : "not enough memory for more connections; give the "
-                         "broker more memory";
-    return n > STREAMS_LEAST ? n : STREAMS_LEAST;
+    const char *why =
+        left < room ? "too many open files (the remaining descriptors are "
+                      "reserved for data): raise the limit (ulimit -n, or "
+                      "LimitNOFILE in the systemd unit)"
+                    : "not enough memory for more connections; give the "
+                      "broker more memory";
+    return (struct stream_limit){.max = n > STREAMS_LEAST ? n : STREAMS_LEAST,
+                                 .reserve = RESOURCES_ADMIN_STREAMS,
+                                 .by_memory = left >= room,
+                                 .why = why};
 }
 
 uint32_t resources_strangers(uint64_t descriptors)

@@ -4,7 +4,11 @@
 #ifndef BROKER_RESOURCES_H
 #define BROKER_RESOURCES_H
 
+#include "base/env/loop/stream_limit.h"
 #include "config/keys.h"
+
+/* Connections beyond the limits, which only the admin tool may use. */
+#define RESOURCES_ADMIN_STREAMS 32
 
 struct machine {
     unsigned processors;
@@ -27,9 +31,9 @@ void resources_fit(const struct machine *m, struct broker_config *c,
 void resources_fit_dynamic(const struct machine *m, struct broker_config *c);
 
 /* The maximum number of connections, including peers. */
-uint64_t resources_streams(const struct machine *m,
-                           const struct broker_config *c, unsigned n_shards,
-                           const char **why);
+struct stream_limit resources_streams(const struct machine *m,
+                                      const struct broker_config *c,
+                                      unsigned n_shards);
 
 /* The per-address limit on peer listener connections that have not identified
  * themselves yet. The general connection limit does not cover that listener. */

@@ -94,13 +94,27 @@ static bool read_certificate(struct peer *p, const struct env_stream *stream)
     return !names_user || p->certificate_user != NULL;
 }
 
+static void count_rejection(const struct broker_shard *s)
+{
+    client_rejections_add(admission_rejections(front_admission(s->broker)),
+                          CLIENT_LIMIT_HTTP, env_now_ms(s->env));
+}
+
+static void adopt(struct peer *p, struct env_stream *stream)
+{
+    const struct broker_shard *s = p->shard;
+    if (!http_server_adopt(s->clients->rest->server, stream, p)) {
+        count_rejection(s);
+    }
+}
+
 static void on_handshake(void *arg, struct env_stream *stream, const char *why)
 {
     struct peer *p = arg;
     struct shard_clients *clients = p->shard->clients;
     clients->rest->n_handshakes--;
     if (stream != NULL && read_certificate(p, stream)) {
-        http_server_adopt(clients->rest->server, stream, p);
+        adopt(p, stream);
         return;
     }
     if (stream != NULL) {
@@ -121,12 +135,14 @@ static void on_arrival(void *arg, struct env_stream *stream)
 {
     struct peer *p = arg;
     struct shard_clients *clients = p->shard->clients;
-    if (stream == NULL || clients == NULL || clients->rest->closing ||
-        (int)clients->rest->n_handshakes >=
-            connections_per_shard(clients->rest)) {
+    if (stream == NULL || clients == NULL || clients->rest->closing) {
+        drop(p, stream);
+    } else if ((int)clients->rest->n_handshakes >=
+               connections_per_shard(clients->rest)) {
+        count_rejection(p->shard);
         drop(p, stream);
     } else if (p->tls == NULL) {
-        http_server_adopt(clients->rest->server, stream, p);
+        adopt(p, stream);
     } else {
         clients->rest->n_handshakes++;
         env_tls_accept(clients->tls, stream, p->tls, on_handshake, p);

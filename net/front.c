@@ -287,6 +287,11 @@ static void front_shard_open(struct broker_shard *s)
         certificates_number(front_certificates(s->broker), 0).listener !=
             NULL) {
         s->clients->tls = env_tls_new(s->env);
+        env_tls_set_budget(
+            s->clients->tls,
+            &(struct env_tls_budget){.bytes = memory_tls_budget(c),
+                                     .is_in_request = connection_is_in_request,
+                                     .stalled = connection_tls_stalled});
     }
     s->clients->usage =
         usage_new(s->index, env_wall_ms(s->env), env_now_ms(s->env));

@@ -54,10 +54,6 @@ unsigned env_uv_pool_threads(unsigned n_shards);
 /* Lets each shared pool grow to `n` threads. They start on demand. */
 void env_uv_pools_resize(unsigned n);
 
-/* While so many streams are open, listeners that yield (env_listener_yield)
- * refuse connections; `why` is static, for the log. */
-void env_uv_streams_max(uint64_t n, const char *why);
-
 /* Asks for the address of a host, if it is a name: a later env_listen on it
  * does not block for as long as name servers may take. */
 void env_uv_know(const char *host);

@@ -20,6 +20,7 @@
 #include "base/assert.h"
 #include "base/env/env_uv_impl.h"
 #include "base/env/loop/client_sockets.h"
+#include "base/env/loop/stream_limit.h"
 #include "base/limits.h"
 #include "base/log/log.h"
 #include "base/mem.h"
@@ -47,14 +48,40 @@ struct tcp_listener {
     struct tcp_listener *prev, *next;
 };
 
-static uint64_t streams_max = UINT64_MAX;
-static const char *streams_why;
+static struct stream_limit limit = {.max = UINT64_MAX};
 static _Atomic uint64_t crowded_until_ms;
+static struct {
+    _Atomic uint64_t n, last_ms;
+} rejections[2]; /* indexed by stream_limit.by_memory */
 
-void env_uv_streams_max(uint64_t n, const char *why)
+void stream_limit_set(struct stream_limit to)
 {
-    streams_max = n;
-    streams_why = why;
+    limit = to;
+}
+
+struct stream_limit stream_limit_get(void)
+{
+    return limit;
+}
+
+bool stream_limit_is_exceeded(void)
+{
+    return atomic_load(&uv_n_streams) > limit.max;
+}
+
+struct stream_rejections stream_limit_rejections(bool by_memory)
+{
+    return (struct stream_rejections){
+        atomic_load(&rejections[by_memory].n),
+        atomic_load(&rejections[by_memory].last_ms)};
+}
+
+static void count_rejection(const struct tcp_listener *l, bool by_memory)
+{
+    if (l->yields) {
+        atomic_store(&rejections[by_memory].last_ms, env_now_ms(l->base.env));
+        atomic_fetch_add(&rejections[by_memory].n, 1);
+    }
 }
 
 static void on_readable(uv_poll_t *handle, int status, int events);
@@ -138,6 +165,7 @@ static bool reject_next(struct tcp_listener *l, int number)
     if (fd >= 0) {
         close(fd);
         l->n_refused++;
+        count_rejection(l, number == ENOMEM || number == ENOBUFS);
     }
     l->spare = spare_open();
     log_rejected(l, number == EMFILE || number == ENFILE
@@ -148,11 +176,15 @@ static bool reject_next(struct tcp_listener *l, int number)
 
 static void admit_connection(struct tcp_listener *l, int fd)
 {
-    if (l->yields && atomic_load(&uv_n_streams) >= streams_max) {
-        close(fd);
+    uint64_t n = atomic_load(&uv_n_streams);
+    if (l->yields && n >= limit.max) {
         l->n_refused++;
-        log_rejected(l, streams_why);
-        return;
+        log_rejected(l, limit.why);
+        if (n - limit.max >= limit.reserve) {
+            close(fd);
+            count_rejection(l, limit.by_memory);
+            return;
+        }
     }
     struct env_stream *stream = uv_stream_of_fd(l->base.env, fd, l->yields);
     if (stream != NULL) {

@@ -310,7 +310,7 @@ static bool free_slot(struct http_server *s)
     return open < s->options.connections_max;
 }
 
-void http_server_adopt(struct http_server *s, struct env_stream *stream,
+bool http_server_adopt(struct http_server *s, struct env_stream *stream,
                        void *peer)
 {
     bool surplus = !free_slot(s);
@@ -322,7 +322,7 @@ void http_server_adopt(struct http_server *s, struct env_stream *stream,
         if (peer != NULL) {
             s->options.release(peer);
         }
-        return;
+        return s->closed != NULL;
     }
     struct http_exchange *c = mem_alloc(sizeof *c + s->options.head_max);
     *c = (struct http_exchange){
@@ -339,6 +339,7 @@ void http_server_adopt(struct http_server *s, struct env_stream *stream,
                "The broker has too many HTTP connections. Try again, or raise "
                "http.max.connections.");
     }
+    return !surplus;
 }
 
 static void on_accept(void *arg, struct env_stream *stream)

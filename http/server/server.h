@@ -38,8 +38,9 @@ MUST_USE enum err http_server_listen(struct http_server *server,
 /* The address of the latest http_server_listen, with the port that was
  * bound. */
 const char *http_server_address(const struct http_server *server);
-/* Serves a stream that the caller has accepted, such as one with TLS. */
-void http_server_adopt(struct http_server *server, struct env_stream *stream,
+/* Serves a stream that the caller has accepted, such as one with TLS. Returns
+ * false if the connection is rejected because of connections_max. */
+bool http_server_adopt(struct http_server *server, struct env_stream *stream,
                        void *peer);
 /* Bytes of responses that the sockets have not taken yet. */
 size_t http_server_unsent(const struct http_server *server);

@@ -9,9 +9,11 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/env/loop/stream_limit.h"
 #include "base/hash.h"
 #include "base/log/log.h"
 #include "base/mem.h"
+#include "broker/resources.h"
 #include "config/listeners.h"
 
 #define HOST_SIZE 64
@@ -21,9 +23,17 @@
  * reconnect. They are removed when the table has this many entries plus two per
  * connection. */
 #define PLACES_KEPT 64
+/* The admin tool's client id, and the time for its first request. */
+#define ADMIN_CLIENT_ID "flotilla"
+#define TRIAL_MS 2000
 
 struct admission_place {
     struct address *address;
+    /* The rest is only for the places in admission.reserve. */
+    bool reserved, on_trial;
+    atomic_bool taken;
+    enum client_limit exceeded;
+    uint64_t entered_ms;
 };
 
 struct address {
@@ -45,6 +55,8 @@ struct admission {
     atomic_uint by_listener[1 + CONFIG_LISTENERS_MAX];
     struct refusals all, per_address, per_listener;
     struct admission_pace pace;
+    struct admission_place reserve[RESOURCES_ADMIN_STREAMS];
+    struct client_rejections rejections;
 };
 
 struct admission *admission_new(void)
@@ -112,9 +124,9 @@ static int64_t limit_of(const struct admission_limits *limits, const char *host)
     return limits->per_address;
 }
 
-/* Counts a rejection, and periodically logs the count. */
-static void count_rejection(struct refusals *r, uint64_t now_ms,
-                            const char *key, int64_t limit, const char *host)
+/* Periodically logs the number of rejections. */
+static void log_rejection(struct refusals *r, uint64_t now_ms, const char *key,
+                          int64_t limit, const char *host)
 {
     r->n++;
     if (r->told_ms != 0 && now_ms - r->told_ms < TELL_MS) {
@@ -129,47 +141,123 @@ static void count_rejection(struct refusals *r, uint64_t now_ms,
     r->n = 0;
 }
 
+/* The limit of the broker or the listener that one more connection exceeds, or
+ * CLIENT_LIMITS. */
+static enum client_limit exceeded_limit(struct admission *a,
+                                        const struct admission_limits *limits,
+                                        const char *host, uint64_t now_ms)
+{
+    int by = limits->listener;
+    if (stream_limit_is_exceeded()) { /* which the environment logs */
+        return stream_limit_get().by_memory ? CLIENT_LIMIT_MEMORY
+                                            : CLIENT_LIMIT_DESCRIPTORS;
+    }
+    if (atomic_load(&a->n) >= limits->all) {
+        log_rejection(&a->all, now_ms, "max.connections", limits->all, host);
+        return CLIENT_LIMIT_CONNECTIONS;
+    }
+    if (by > 0 && atomic_load(&a->by_listener[by]) >= limits->per_listener) {
+        log_rejection(&a->per_listener, now_ms,
+                      "listener.name.NAME.max.connections",
+                      limits->per_listener, host);
+        return CLIENT_LIMIT_LISTENER;
+    }
+    return CLIENT_LIMITS;
+}
+
+static struct admission_place *free_reserve(struct admission *a)
+{
+    for (int i = 0; i < RESOURCES_ADMIN_STREAMS; i++) {
+        if (!atomic_load(&a->reserve[i].taken)) {
+            return &a->reserve[i];
+        }
+    }
+    return NULL;
+}
+
 struct admission_place *admission_enter(struct admission *a,
                                         const struct admission_limits *limits,
                                         const char *host, uint64_t now_ms)
 {
-    unsigned n = atomic_load(&a->n);
-    if (n >= limits->all) {
-        count_rejection(&a->all, now_ms, "max.connections", limits->all, host);
-        return NULL;
-    }
     int by = limits->listener;
     ASSERT(by >= 0 && by <= CONFIG_LISTENERS_MAX);
-    if (by > 0 && atomic_load(&a->by_listener[by]) >= limits->per_listener) {
-        count_rejection(&a->per_listener, now_ms,
-                        "listener.name.NAME.max.connections",
-                        limits->per_listener, host);
+    enum client_limit exceeded = exceeded_limit(a, limits, host, now_ms);
+    struct admission_place *trial = NULL;
+    if (exceeded != CLIENT_LIMITS &&
+        (!limits->may_be_admin || (trial = free_reserve(a)) == NULL)) {
+        client_rejections_add(&a->rejections, exceeded, now_ms);
         return NULL;
     }
-    sweep(a, n);
-    struct address *place = place_of(a, host);
+    sweep(a, atomic_load(&a->n));
+    struct address *address = place_of(a, host);
     int64_t most = limit_of(limits, host);
-    if (atomic_load(&place->n) >= most) {
-        count_rejection(&a->per_address, now_ms, "max.connections.per.ip", most,
-                        host);
+    if (atomic_load(&address->n) >= most) {
+        log_rejection(&a->per_address, now_ms, "max.connections.per.ip", most,
+                      host);
+        client_rejections_add(&a->rejections, CLIENT_LIMIT_ADDRESS, now_ms);
         return NULL;
     }
-    atomic_fetch_add(&place->n, 1);
+    atomic_fetch_add(&address->n, 1);
+    if (trial != NULL) {
+        *trial = (struct admission_place){.address = address,
+                                          .reserved = true,
+                                          .on_trial = true,
+                                          .taken = true,
+                                          .exceeded = exceeded,
+                                          .entered_ms = now_ms};
+        return trial;
+    }
     atomic_fetch_add(&a->n, 1);
     atomic_fetch_add(&a->by_listener[by], 1);
-    return &place->by_listener[by];
+    return &address->by_listener[by];
 }
 
 void admission_leave(struct admission_place *place)
 {
     struct address *address = place->address;
     struct admission *a = address->of;
-    atomic_fetch_sub(&a->by_listener[place - address->by_listener], 1);
-    unsigned before = atomic_fetch_sub(&a->n, 1);
-    ASSERT(before > 0);
+    unsigned before;
+    if (place->on_trial) {
+        client_rejections_add(&a->rejections, place->exceeded,
+                              place->entered_ms);
+    }
+    if (place->reserved) {
+        atomic_store(&place->taken, false);
+    } else {
+        atomic_fetch_sub(&a->by_listener[place - address->by_listener], 1);
+        before = atomic_fetch_sub(&a->n, 1);
+        ASSERT(before > 0);
+    }
     /* After this decrement, shard 0 may free the address entry. */
     before = atomic_fetch_sub(&address->n, 1);
     ASSERT(before > 0);
+}
+
+bool admission_allows(struct admission_place *place, struct wire_str client_id)
+{
+    if (place == NULL || !place->on_trial) {
+        return true;
+    }
+    place->on_trial = !wire_str_is(client_id, ADMIN_CLIENT_ID);
+    return !place->on_trial;
+}
+
+bool admission_is_overdue(const struct admission_place *place, uint64_t age_ms)
+{
+    return place != NULL && place->on_trial && age_ms >= TRIAL_MS;
+}
+
+void admission_count_close(const struct admission_place *place,
+                           enum client_limit limit, uint64_t now_ms)
+{
+    if (place != NULL && limit != CLIENT_LIMITS) {
+        client_rejections_add(&place->address->of->rejections, limit, now_ms);
+    }
+}
+
+struct client_rejections *admission_rejections(struct admission *a)
+{
+    return &a->rejections;
 }
 
 unsigned admission_places(const struct admission *a)

@@ -1,13 +1,20 @@
 /* Limits the number of client connections (max.connections, and
  * max.connections.per.ip with its overrides) and their creation rate.
  * Connections are admitted on shard 0, which accepts them all, and released on
- * any shard. */
+ * any shard.
+ *
+ * When the broker or a listener is full, a few more connections are admitted on
+ * trial. The admin tool keeps such a connection, and any other client loses it
+ * at its first request. */
 #ifndef NET_WIRE_ADMISSION_H
 #define NET_WIRE_ADMISSION_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
+#include "base/codec/wire.h"
 #include "base/types.h"
+#include "net/wire/client_limits.h"
 
 struct admission_limits {
     int64_t all, per_address;
@@ -16,6 +23,7 @@ struct admission_limits {
      * connection limit. 0: no such limit. */
     int listener;
     int64_t per_listener;
+    bool may_be_admin; /* the listener serves the admin tool */
 };
 
 /* A client address on one listener. */
@@ -30,6 +38,16 @@ struct admission_place *admission_enter(struct admission *a,
                                         const struct admission_limits *limits,
                                         const char *host, uint64_t now_ms);
 void admission_leave(struct admission_place *place);
+/* Whether the connection may send a request with this client id. Here and
+ * below, `place` may be NULL. */
+bool admission_allows(struct admission_place *place, struct wire_str client_id);
+/* Whether a connection of this age has been on trial for too long. */
+bool admission_is_overdue(const struct admission_place *place, uint64_t age_ms);
+/* Counts that the connection is closed at `limit`, unless that is
+ * CLIENT_LIMITS. */
+void admission_count_close(const struct admission_place *place,
+                           enum client_limit limit, uint64_t now_ms);
+struct client_rejections *admission_rejections(struct admission *a);
 /* The number of client addresses in the table. */
 unsigned admission_places(const struct admission *a);
 

@@ -19,6 +19,7 @@
 #include "base/env/env_thread.h"
 #include "base/log/log.h"
 #include "base/mem.h"
+#include "base/tls/env_tls.h"
 #include "coordinator/limits.h"
 #include "net/limits.h"
 #include "net/wire/admission.h"
@@ -578,6 +579,20 @@ static const struct env_stream_ops stream_ops = {
     .closed = on_closed,
 };
 
+bool connection_is_in_request(struct env_stream *stream)
+{
+    const struct connection *c = env_stream_arg(stream);
+    return c->frame != NULL;
+}
+
+void connection_tls_stalled(struct env_stream *stream)
+{
+    connection_complain(
+        env_stream_arg(stream), NULL,
+        "the client stalled in the middle of a request, which holds a TLS "
+        "buffer that other clients need (request.memory.bytes)");
+}
+
 /* ---- life --------------------------------------------------------------- */
 bool connections_may_complain(struct connections *all)
 {
@@ -605,6 +620,8 @@ void connection_complain(struct connection *c, const struct request *rq,
                          const char *why)
 {
     c->all->numbers->faults++;
+    admission_count_close(c->place, client_limit_of_reason(why),
+                          env_now_ms(c->all->env));
     if (!connections_may_complain(c->all)) {
         return;
     }
@@ -664,6 +681,7 @@ void connection_end(struct connection *c)
         c->stream_gone = true;
     }
     leave(c->place);
+    c->place = NULL;
     c->ending = true;
     for (struct slot *s = c->slots; s != NULL; s = s->next) {
         atomic_store(&s->rq.client_gone, true);
@@ -789,6 +807,9 @@ void connections_adopt(struct connections *all, struct env_stream *stream,
 {
     struct connection *c = connection_new(all, origin->listener);
     if (c == NULL) {
+        admission_count_close(
+            origin->place, all->stopping ? CLIENT_LIMITS : CLIENT_LIMIT_SHARD,
+            env_now_ms(all->env));
         leave(origin->place);
         env_stream_close(stream);
         return;
@@ -924,7 +945,8 @@ static bool is_idle(const struct connection *c, uint64_t now, bool crowded)
         most = LIMIT_CONNECTION_IDLE_MS;
     }
     return most > 0 && c->stream != NULL && c->n_begun == 0 && !c->muted &&
-           !c->starved && now - c->active_ms >= most;
+           !c->starved && now - c->active_ms >= most &&
+           !env_tls_is_waiting(c->stream);
 }
 
 /* Whether the connection has long been silent in the middle of a request, or
@@ -1012,7 +1034,8 @@ static void tick(struct env_timer *timer)
                 c, NULL,
                 "a request waits for a shard whose event loop is stuck");
             connection_end(c);
-        } else if (is_idle(c, now, crowded) || is_late_to_log_in(c, now)) {
+        } else if (is_idle(c, now, crowded) || is_late_to_log_in(c, now) ||
+                   admission_is_overdue(c->place, now - c->client.opened_ms)) {
             connection_end(c);
         }
     }

@@ -67,6 +67,9 @@ struct connection_origin {
 /* A stream that was accepted (and moved to this shard). */
 void connections_adopt(struct connections *c, struct env_stream *stream,
                        const struct connection_origin *origin);
+/* The callbacks of struct env_tls_budget, for an adopted stream. */
+bool connection_is_in_request(struct env_stream *stream);
+void connection_tls_stalled(struct env_stream *stream);
 /* One line about a client that never got a connection; bounded in rate, with
  * those of connections. */
 void connections_complain(struct connections *c, const char *client,

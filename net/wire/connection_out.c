@@ -7,6 +7,7 @@
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "net/limits.h"
+#include "net/wire/admission.h"
 #include "net/wire/connection_impl.h"
 #include "net/wire/frame.h"
 #include "auth/sasl.h"
@@ -236,6 +237,10 @@ static bool may_dispatch(const struct connection *c, struct request *rq)
 {
     if (!take_header(c, rq)) {
         request_close(rq, "malformed request header");
+        return false;
+    }
+    if (!admission_allows(c->place, rq->client_id)) {
+        request_close(rq, "the broker is at its connection limit");
         return false;
     }
     if (c->client.sasl != NULL &&

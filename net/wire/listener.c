@@ -113,6 +113,7 @@ static void shaken(void *arg, struct env_stream *stream, const char *why)
     tls_context_free(m->tls);
     m->tls = NULL;
     if (stream != NULL && find_user(m, stream, &user, &why)) {
+        env_tls_share(stream);
         adopt(m, stream, user);
     } else {
         if (why[0] != '\0') {
@@ -167,6 +168,7 @@ static struct admission_place *enter(const struct listener *l,
             image, config, node, "max.connections.per.ip.overrides"),
         .listener = l->number,
         .per_listener = l->most,
+        .may_be_admin = true,
     };
     char host[LIMIT_ADDRESS];
     int32_t port;
@@ -251,6 +253,12 @@ static void late_begin(struct listener *l, struct env_stream *stream,
     l->n_late++;
 }
 
+static void count_rejection(const struct listener *l, enum client_limit limit)
+{
+    client_rejections_add(admission_rejections(front_admission(l->broker)),
+                          limit, env_now_ms(l->env));
+}
+
 /* By the quota of its address; false: it was taken, to be closed. */
 static bool is_in_time(struct listener *l, struct env_stream *stream)
 {
@@ -269,6 +277,7 @@ static bool is_in_time(struct listener *l, struct env_stream *stream)
     connections_complain(
         first->clients->connections, host,
         "the client's address exceeds its connection_creation_rate quota");
+    count_rejection(l, CLIENT_LIMIT_RATE_QUOTA);
     if (l->n_late == LIMIT_LATE_CLOSES) {
         env_stream_close(stream);
         return false;
@@ -295,6 +304,7 @@ static void let_in_turn(struct listener *l, struct env_stream *stream,
         connections_complain(
             first->clients->connections, env_stream_peer(stream),
             "too many new connections are waiting because of " RATE_KEY);
+        count_rejection(l, CLIENT_LIMIT_RATE);
         admission_leave(place);
         env_stream_close(stream);
         return;
@@ -361,11 +371,12 @@ enum err listener_open(struct broker_shard *first, const char *address,
                            ? broker_config_get(broker_static_config(l->broker),
                                                "gateway.proxy.sources")
                            : "";
-    l->proxied =
-        (struct proxied_streams){.env = l->env,
-                                 .connections = first->clients->connections,
-                                 .accept = client_accept,
-                                 .arg = l};
+    l->proxied = (struct proxied_streams){
+        .env = l->env,
+        .connections = first->clients->connections,
+        .rejections = admission_rejections(front_admission(l->broker)),
+        .accept = client_accept,
+        .arg = l};
     enum err e = env_listen(l->env, address, listener_accept, l, &l->listening);
     if (e != ERR_OK) {
         mem_free(l);

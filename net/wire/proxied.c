@@ -9,7 +9,6 @@
 /* The timeout for the header, which a load balancer sends right after
  * connecting. */
 #define LIMIT_HEADER_MS 5000
-#define LIMIT_WAITING 4096
 
 struct proxied {
     struct proxied *prev, *next;
@@ -114,11 +113,13 @@ void proxied_accept(struct proxied_streams *all, struct env_stream *stream)
 {
     static const struct env_stream_ops ops = {
         .alloc = on_alloc, .read = on_read, .closed = on_closed};
-    if (all->n >= LIMIT_WAITING) {
+    if (all->n >= PROXIED_WAITING_MAX) {
         connections_complain(
             all->connections, env_stream_peer(stream),
             "too many connections have not sent their PROXY protocol header "
             "yet; check the load balancers in gateway.proxy.sources");
+        client_rejections_add(all->rejections, CLIENT_LIMIT_PROXY,
+                              env_now_ms(all->env));
         env_stream_close(stream);
         return;
     }

@@ -6,10 +6,15 @@
 #ifndef NET_WIRE_PROXIED_H
 #define NET_WIRE_PROXIED_H
 
+#include "net/wire/client_limits.h"
 #include "net/wire/connection.h"
+
+/* The most connections of a listener that have not sent their header yet. */
+#define PROXIED_WAITING_MAX 4096
 
 struct proxied_streams {
     struct env *env;
+    struct client_rejections *rejections;
     struct connections *connections; /* used to log rejections */
     /* Called after the PROXY header is read. The stream is not started yet, and
      * has the real client's address as its peer. */

@@ -185,7 +185,10 @@ bool request_decode(struct request *rq, const struct codec_message *message,
     wire_reader_init(&r, rq->body, rq->body_size);
     codec_decode(message, &r, rq->api_version, &rq->arena, out);
     if (r.err != ERR_OK) {
-        request_close(rq, "malformed request body");
+        request_close(rq, r.err == ERR_TOO_LARGE
+                              ? "the decoded request is larger than "
+                                "request.decoded.max.bytes"
+                              : "malformed request body");
         return false;
     }
     return true;

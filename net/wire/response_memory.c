@@ -204,7 +204,8 @@ void gathering_tick(struct connections *all)
         now - s->answered_ms >= LIMIT_LARGE_RESPONSE_READ_MS) {
         connection_complain(s->c, NULL,
                             "the client reads a very large response too "
-                            "slowly, and other requests wait for its memory");
+                            "slowly, and other requests wait for its memory "
+                            "(response.memory.bytes)");
         connection_end(s->c);
     }
     /* Each iteration shortens the list, because ending a connection resumes its

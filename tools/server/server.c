@@ -274,7 +274,6 @@ unsigned server_fit(struct env *env, struct broker_config *config)
     struct env_uv_machine has = env_uv_machine("");
     struct machine m = {has.processors, has.memory, has.descriptors,
                         has.page_bytes};
-    const char *why;
     char first[LIMIT_PATH];
     if (!config_log_dir(config, 0, first) ||
         layout_read(env, first, &layout) != ERR_OK) {
@@ -282,12 +281,12 @@ unsigned server_fit(struct env *env, struct broker_config *config)
     }
     unsigned n_shards = resources_shards(&m, config, layout.n_shards);
     resources_fit(&m, config, n_shards);
-    uint64_t streams = resources_streams(&m, config, n_shards, &why);
-    env_uv_streams_max(streams, why);
+    struct stream_limit streams = resources_streams(&m, config, n_shards);
+    stream_limit_set(streams);
     log_info("server",
              "detected resource limits processors=%u memory=%" PRIu64
              " open_files=%" PRIu64 " connections_max=%" PRIu64,
-             m.processors, m.memory, m.descriptors, streams);
+             m.processors, m.memory, m.descriptors, streams.max);
     if (has.file_bytes != UINT64_MAX) {
         log_warn("server",
                  "a file size limit is set, and the broker is killed if a file "

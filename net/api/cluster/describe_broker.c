@@ -5,6 +5,8 @@
 #include "base/env/env_clock.h"
 #include "broker/health.h"
 #include "net/api/api.h"
+#include "net/front.h"
+#include "net/wire/admission.h"
 
 struct self_call {
     struct api_metadata_step step;
@@ -33,6 +35,15 @@ static struct wire_str why_not_ready(const struct self_call *call)
     return WIRE_STR("");
 }
 
+static struct wire_str rejecting_limits(struct request *rq)
+{
+    char names[512];
+    client_rejections_recent(
+        admission_rejections(front_admission(rq->shard->broker)),
+        env_now_ms(rq->shard->env), names, sizeof names);
+    return wire_str_of(arena_strdup(&rq->arena, names));
+}
+
 static void health_back(struct api_metadata_step *step)
 {
     const struct self_call *call = (struct self_call *)step;
@@ -49,7 +60,8 @@ static void health_back(struct api_metadata_step *step)
         .erasure_delay_reason = wire_str_of(
             erasure.status.age_ms > 0 ? erasure_wait_text(erasure.status.wait)
                                       : ""),
-        .erasure_needs_finalization = erasure.status.needs_level};
+        .erasure_needs_finalization = erasure.status.needs_level,
+        .rejecting_limits = rejecting_limits(rq)};
     call->done(rq, &out);
 }
 

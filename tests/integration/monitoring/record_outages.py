@@ -249,6 +249,18 @@ def test_no_descriptors(r):
     r.outage("FilesUsedUp", rf"max_fds\S* {n + 2}\n")
 
 
+def test_no_connections(r):
+    cluster = r.start(1)
+    r.healthy()
+    cluster.call("config set max.connections=0")
+
+    def connect():
+        with contextlib.suppress(Exception):
+            WireClient(cluster).request("api_versions", 0)
+
+    r.outage("ConnectionsRejected", nonzero('"max.connections"'), action=connect)
+
+
 def test_forgotten_renewals(r, tmp_path):
     cluster, pem = r.start(1), tmp_path / "key.pem"
     run(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=localhost",

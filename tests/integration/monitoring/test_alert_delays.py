@@ -45,6 +45,7 @@ CASES = [
     ("TierObjectLost", {'tier_faulted_replicas{topic="t"}': "0 0 1 1 1 0"}, 3, 5),
     ("TierObjectUnreadable", {'tier_unreadable_replicas{topic="t"}': "0 1 0 1x3 0"}, 5, 7),
     ("TierShared", {"tier_shared_generations": "0 0 1 1 1 0"}, 3, 5),
+    ("ConnectionsRejected", {'connections_rejected_total{limit="memory"}': "0x4 1x20"}, 5, 10),
     ("LoginsFail", {"failed_logins_total": "0x9 60+60x19 1200x9"}, 20, 34),
     ("MemoryUsedUp", {"memory_bytes": "1 99x14 1", "memory_max_bytes": "100x20"}, 11, 16),
     ("MemoryUsedUp", {'memory_bytes{use="requests"}': "1 87x14 1",

@@ -148,6 +148,11 @@ static struct broker_stats *some_numbers(void)
     }
     n->net->connections = n->net->opened = n->net->bytes_in = 11;
     n->net->stuck = 1;
+    n->client_limits.known = true;
+    for (int i = 0; i < CLIENT_LIMITS; i++) {
+        n->client_limits.value[i] = 18;
+        n->client_limits.rejections[i] = 19;
+    }
     n->net->bytes_out = n->net->memory = n->net->memory_max = 12;
     n->net->throttled = n->net->throttled_ms = n->net->faults = 13;
     n->certificates[0] = (struct certificate_stats){"SSL", 5000};

@@ -17,6 +17,7 @@
 
 #include "base/env/env.h"
 #include "base/env/env_uv.h"
+#include "base/env/loop/stream_limit.h"
 #include "base/limits.h"
 #include "base/mem.h"
 #include "broker/resources.h"
@@ -317,7 +318,7 @@ START_TEST(test_accept__who_yields_leaves_the_rest)
                      ERR_OK);
     env_listener_yield(clients);
     ck_assert(!env_is_crowded(env));
-    env_uv_streams_max(2, "no more than two");
+    stream_limit_set((struct stream_limit){.max = 2, .why = "only two"});
     for (int i = 0; i < 4; i++) {
         fds[i] = socket(AF_INET, SOCK_STREAM, 0);
         dial(fds[i], i < 3 ? clients : peers);
@@ -329,6 +330,7 @@ START_TEST(test_accept__who_yields_leaves_the_rest)
     }
     ck_assert_int_eq(n_accepted, 3);
     ck_assert(env_is_crowded(env));
+    ck_assert_uint_eq(stream_limit_rejections(false).n, 1);
 }
 END_TEST
 
@@ -542,6 +544,40 @@ START_TEST(test_fit__bounds_follow_the_memory)
 }
 END_TEST
 
+START_TEST(test_fit__less_memory_never_raises_the_bound)
+{
+    uint64_t before = 0;
+    for (uint64_t mib = 64; mib < 4096; mib += mib / 16) {
+        struct machine m = {2, mib << 20, 1 << 20, 4096};
+        struct broker_config *c = config_with("seeds", "a:1,b:1,c:1");
+        resources_fit(&m, c, 1);
+        uint64_t bound = memory_bound(c, 1, 2, 0, 0);
+        ck_assert_uint_ge(bound, before);
+        before = bound;
+        broker_config_free(c);
+    }
+}
+END_TEST
+
+/* The Helm chart's default memory, with 1 to 8 shards. */
+START_TEST(test_fit__ten_thousand_tls_connections_fit_in_2_gib)
+{
+    struct machine m = {16, (uint64_t)2 << 30, 1 << 20, 4096};
+    unsigned n_shards = (unsigned)_i;
+    char why[256];
+    struct broker_config *c = config_with("seeds", "a:1,b:1,c:1");
+    ck_assert_int_eq(broker_config_set(c, "listeners", "SSL://a:9092", "test",
+                                       NULL, why, sizeof why),
+                     ERR_OK);
+    ck_assert_uint_gt(memory_connection(c), MEMORY_CONNECTION);
+    resources_fit(&m, c, n_shards);
+    uint64_t streams = resources_streams(&m, c, n_shards).max;
+    ck_assert_uint_ge(streams, 10000 + 2 * 4 * n_shards); /* with the peers */
+    ck_assert_uint_le(memory_bound(c, n_shards, 2, streams, 0), m.memory);
+    broker_config_free(c);
+}
+END_TEST
+
 START_TEST(test_fit__compaction_counts_once_for_all_shards)
 {
     static const char key[] = "log.cleaner.dedupe.buffer.size";
@@ -565,14 +601,13 @@ START_TEST(test_fit__descriptors_are_for_files_first)
     struct machine m = {
         .processors = 2, .memory = (uint64_t)16 << 30, .descriptors = 1024};
     struct broker_config *c = config_with("seeds", "a:1,b:1,c:1");
-    const char *why;
     resources_fit(&m, c, 1);
     ck_assert_int_eq(broker_config_int(c, "open.files.max"), 256);
-    uint64_t streams = resources_streams(&m, c, 1, &why);
+    uint64_t streams = resources_streams(&m, c, 1).max;
     ck_assert_uint_gt(streams, 512);
     ck_assert_uint_lt(streams, 1024 - 256 - 64);
     m.descriptors = 64; /* even this limit must allow some connections */
-    ck_assert_uint_gt(resources_streams(&m, c, 1, &why), 16);
+    ck_assert_uint_gt(resources_streams(&m, c, 1).max, 16);
     broker_config_free(c);
 }
 END_TEST
@@ -683,10 +718,9 @@ START_TEST(test_fit__shards_leave_descriptors_for_connections)
 {
     struct machine m = {64, (uint64_t)64 << 30, 1024, 4096};
     struct broker_config *c = config_with_features(0);
-    const char *why;
     unsigned n = resources_shards(&m, c, 0);
     resources_fit(&m, c, n);
-    ck_assert_uint_ge(resources_streams(&m, c, n, &why), 512);
+    ck_assert_uint_ge(resources_streams(&m, c, n).max, 512);
     broker_config_free(c);
 }
 END_TEST
@@ -774,6 +808,9 @@ int main(void)
     tcase_add_test(tc, test_machine__without_bounds_it_is_the_machine);
     tcase_add_test(tc, test_machine__threads_that_it_may_have);
     tcase_add_test(tc, test_fit__bounds_follow_the_memory);
+    tcase_add_test(tc, test_fit__less_memory_never_raises_the_bound);
+    tcase_add_loop_test(tc, test_fit__ten_thousand_tls_connections_fit_in_2_gib,
+                        1, 9);
     tcase_add_test(tc, test_fit__compaction_counts_once_for_all_shards);
     tcase_add_test(tc, test_fit__descriptors_are_for_files_first);
     tcase_add_test(tc, test_fit__shards);

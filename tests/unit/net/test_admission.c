@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/log/log.h"
+#include "broker/resources.h"
 #include "net/wire/admission.h"
 
 static struct admission *a;
@@ -58,6 +59,52 @@ START_TEST(test_admission__in_all_and_by_address)
     limits.all = 0;
     admission_leave(two);
     ck_assert_ptr_null(enter("10.0.0.2"));
+}
+END_TEST
+
+static uint64_t n_rejected(enum client_limit limit)
+{
+    return client_rejections_count(admission_rejections(a), limit);
+}
+
+START_TEST(test_admission__only_the_admin_tool_keeps_a_reserved_place)
+{
+    struct admission_place *places[RESOURCES_ADMIN_STREAMS];
+    limits.all = 0;
+    limits.may_be_admin = true;
+    for (int i = 0; i < RESOURCES_ADMIN_STREAMS; i++) {
+        places[i] = enter("10.0.0.1");
+        ck_assert_ptr_nonnull(places[i]);
+    }
+    ck_assert_ptr_null(enter("10.0.0.1"));
+    ck_assert_uint_eq(n_rejected(CLIENT_LIMIT_CONNECTIONS), 1);
+    ck_assert(!admission_allows(places[0], WIRE_STR("rdkafka")));
+    ck_assert(!admission_allows(places[0], WIRE_NULL_STR));
+    ck_assert(admission_is_overdue(places[0], 2000));
+    ck_assert(admission_allows(places[1], WIRE_STR("flotilla")));
+    ck_assert(!admission_is_overdue(places[1], 2000));
+    admission_leave(places[0]);
+    admission_leave(places[1]);
+    ck_assert_uint_eq(n_rejected(CLIENT_LIMIT_CONNECTIONS), 2);
+    ck_assert(!admission_allows(enter("10.0.0.1"), WIRE_STR("rdkafka")));
+}
+END_TEST
+
+START_TEST(test_admission__recent_rejections_name_their_limits)
+{
+    char names[512];
+    limits.per_address = 1;
+    struct admission_place *place = enter("10.0.0.1");
+    ck_assert_ptr_null(enter("10.0.0.1"));
+    admission_count_close(place, client_limit_of_reason("unsupported API"), 0);
+    admission_count_close(
+        place, client_limit_of_reason("stalled (request.memory.bytes)"), 9000);
+    client_rejections_recent(admission_rejections(a), 9000, names,
+                             sizeof names);
+    ck_assert_str_eq(names, "max.connections.per.ip, request.memory.bytes");
+    client_rejections_recent(admission_rejections(a), 305000, names,
+                             sizeof names);
+    ck_assert_str_eq(names, "request.memory.bytes");
 }
 END_TEST
 
@@ -153,6 +200,9 @@ int main(void)
     tcase_add_checked_fixture(t, setup, teardown);
     tcase_add_test(t, test_admission__in_all_and_by_address);
     tcase_add_test(t, test_admission__overrides);
+    tcase_add_test(t,
+                   test_admission__only_the_admin_tool_keeps_a_reserved_place);
+    tcase_add_test(t, test_admission__recent_rejections_name_their_limits);
     tcase_add_test(t, test_admission__told_now_and_then);
     tcase_add_test(t, test_admission__places_are_given_back);
     tcase_add_test(t, test_admission__by_listener);

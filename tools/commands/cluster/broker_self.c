@@ -19,6 +19,7 @@ struct self {
      * read its clock at an unknown time during the request. */
     int64_t least_offset_ms, most_offset_ms;
     char not_ready[512]; /* the reason, or "" if the broker is ready */
+    char rejecting_limits[512];
     struct {
         int64_t age_ms, deadline_ms;
         char reason[256];
@@ -58,6 +59,10 @@ static enum outcome send_request(const struct cli *cli, const char *address,
     if (out.not_ready_reason.n > 0) {
         snprintf(self->not_ready, sizeof self->not_ready, "%.*s",
                  (int)out.not_ready_reason.n, out.not_ready_reason.p);
+    }
+    if (out.rejecting_limits.n > 0) {
+        snprintf(self->rejecting_limits, sizeof self->rejecting_limits, "%.*s",
+                 (int)out.rejecting_limits.n, out.rejecting_limits.p);
     }
     self->erasure.age_ms = out.erasure_age_ms;
     self->erasure.deadline_ms = out.erasure_deadline_ms;
@@ -132,7 +137,19 @@ static void check_erasure(const struct health_check *check,
     }
 }
 
-static void check_brokers(const struct health_check *check, bool with_erasure)
+static void check_limits(const struct health_check *check,
+                         const struct self *self)
+{
+    if (self->rejecting_limits[0] != '\0') {
+        health_warn(check,
+                    "Broker %d rejected or closed client connections in the "
+                    "last five minutes, at these limits: %s. The broker's log "
+                    "has the details.",
+                    (int)self->node, self->rejecting_limits);
+    }
+}
+
+static void check_brokers(const struct health_check *check, bool with_state)
 {
     for (int i = 0; i < check->metadata->broker_cnt; i++) {
         const struct rd_kafka_metadata_broker *b = &check->metadata->brokers[i];
@@ -152,8 +169,9 @@ static void check_brokers(const struct health_check *check, bool with_erasure)
                         "broker yet (%s).",
                         (int)self.node, self.not_ready);
         }
-        if (outcome == SELF_DESCRIBED && with_erasure) {
+        if (outcome == SELF_DESCRIBED && with_state) {
             check_erasure(check, &self);
+            check_limits(check, &self);
         }
     }
 }

@@ -20,7 +20,8 @@ struct broker_damage broker_self_damage(const struct cli *cli,
 /* Warns of each broker that is not ready, as `cluster health --local --ready`
  * defines it. Older releases count as ready. */
 void broker_self_check_ready(const struct health_check *check);
-/* The same, and warns of each broker whose erasure is delayed. */
+/* The same, and warns of each broker whose erasure is delayed, or that
+ * rejects clients at a limit. */
 void broker_self_check_state(const struct health_check *check);
 /* Warns when the brokers' clocks are far apart. */
 void broker_self_check_clocks(const struct health_check *check);

@@ -202,6 +202,14 @@ groups:
     annotations:
       summary: 'A copy of the cluster has used the same object store'
       description: 'The earlier objects are no longer deleted. When only one cluster uses them, run `flotilla tier adopt` there.'
+  - alert: FlotillaConnectionsRejected
+    expr: 'increase(flotilla_connections_rejected_total[5m]) > 0'
+    for: 0m
+    labels:
+      severity: warning
+    annotations:
+      summary: '{{ $labels.instance }} rejects clients at its limit {{ $labels.limit }}'
+      description: 'flotilla_connection_limit has the limit''s value, and the broker''s log names the clients. Raise the limit, or correct the clients.'
   - alert: FlotillaLoginsFail
     expr: 'rate(flotilla_failed_logins_total[5m]) > 0.1'
     for: 10m
