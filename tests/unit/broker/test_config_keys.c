@@ -372,8 +372,8 @@ static void call_close(struct env *env, void *arg)
     }
 }
 
-/* How many of TRIES connections the broker keeps. */
-static int n_kept(void)
+/* How many of TRIES silent connections the broker keeps for `seconds`. */
+static int n_kept_for(uint64_t seconds)
 {
     static struct sim_node *host;
     int n = 0;
@@ -383,7 +383,7 @@ static int n_kept(void)
         sim_run_for(sim, SIM_S);
     }
     sim_node_call(host, 0, call_connect, NULL);
-    sim_run_for(sim, SIM_S);
+    sim_run_for(sim, seconds * SIM_S);
     for (int i = 0; i < TRIES; i++) {
         n += clients[i].open;
     }
@@ -392,13 +392,22 @@ static int n_kept(void)
     return n;
 }
 
+static int n_kept(void)
+{
+    return n_kept_for(1);
+}
+
 static bool limits_connections_to(const struct config_key *key,
                                   const char *value)
 {
+    /* Beyond max.connections, a client has 2 s to prove to be the admin tool.
+     */
+    uint64_t seconds = strcmp(key->name, "max.connections") == 0 ? 4 : 1;
     ck_assert_int_eq(n_kept(), TRIES);
     set(key, value);
-    ck_assert_int_eq(n_kept(), 2);
-    ck_assert_int_eq(n_kept(), 2); /* closed connections do not count */
+    ck_assert_int_eq(n_kept_for(seconds), 2);
+    ck_assert_int_eq(n_kept_for(seconds),
+                     2); /* closed connections do not count */
     set(key, NULL);
     return n_kept() == TRIES;
 }
