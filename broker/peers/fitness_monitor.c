@@ -53,6 +53,7 @@ struct fitness_monitor {
     struct device_meter device, device_writes; /* the WAL's */
     /* Each shard's newest env_writes_counted, and the increase in this tick. */
     uint64_t writes_counted[BROKER_SHARDS_MAX], new_writes;
+    uint64_t filled[BROKER_SHARDS_MAX], newly_filled; /* bytes of WAL files */
     /* For each directory, the counts of its device in the previous tick. */
     struct io_stats io[LIMIT_DATA_DIRS];
     struct fitness_outcome outcome;
@@ -80,6 +81,7 @@ struct sample_post {
     struct env_post post;
     struct broker_shard *shard;
     struct wal_sample wal;
+    uint64_t filled;
     uint64_t writes_counted;
     struct wait_input waits;
     int n_links;
@@ -96,6 +98,10 @@ static void sample_arrived(struct env_post *post)
         uint64_t *counted = &m->writes_counted[sample->shard->index];
         m->new_writes += sample->writes_counted - *counted;
         *counted = sample->writes_counted;
+        uint64_t *filled = &m->filled[sample->shard->index];
+        m->newly_filled +=
+            sample->filled > *filled ? sample->filled - *filled : 0;
+        *filled = sample->filled;
     }
     for (int i = 0; i < sample->n_links; i++) {
         struct member *peer = find(m, sample->links[i].node);
@@ -139,6 +145,7 @@ static void sample_waits(struct broker_shard *s, struct wait_input *out)
     uint32_t metadata_ms = raft_host_sample_metadata(s->host);
     request_waits_sample(s->partitions_of, &out->requests);
     raft_host_sample_flushes(s->host, out->flushes);
+    out->held_ms = raft_host_sample_held(s->host);
     if (metadata_ms > out->requests.broker.ms) {
         out->requests.broker.ms = metadata_ms;
         out->requests.broker.cause = WAIT_SEGMENT_FLUSH;
@@ -152,6 +159,7 @@ void fitness_sample(struct broker_shard *s)
     sample->shard = s;
     sample->wal = raft_host_sample_wal(s->host);
     sample->writes_counted = env_writes_counted(s->env);
+    sample->filled = raft_host_sample_filled(s->host);
     sample_waits(s, &sample->waits);
     sample->n_links =
         transport_sample_links(s->transport, sample->links, LIMIT_BROKERS);
@@ -343,7 +351,8 @@ static void measure_load(struct fitness_monitor *m, struct wait_input *in,
             flushing_kib_per_s += (in->flushes[i].bytes >> 10) * 1000 / ms;
         }
     }
-    device_meter_tick(&m->device, bytes);
+    device_meter_tick(&m->device, bytes + m->newly_filled);
+    m->newly_filled = 0;
     device_meter_tick(&m->device_writes, m->new_writes);
     m->new_writes = 0;
     in->disk_writes_per_s = device_meter_per_s(&m->device_writes, RATE_TICKS);
@@ -513,6 +522,7 @@ static void judge(struct fitness_monitor *m, struct fitness *out)
     struct wait_input waits = {0};
     measure(m, own);
     measure_load(m, &waits, &own->load);
+    raise_to(&own->disk.peak_ms, waits.held_ms / 2);
     add_findings(m, own);
     judge_waits(m, &waits, own);
     gather(m, FINDINGS_MS, &cluster);

@@ -112,6 +112,20 @@ struct wal_sample raft_host_sample_wal(const struct raft_host *host)
         .writing = wal_position(host->wal) > wal_durable_position(host->wal)};
 }
 
+uint64_t raft_host_sample_filled(const struct raft_host *host)
+{
+    struct wal_stats stats = {0};
+    if (host->wal != NULL) {
+        wal_stats(host->wal, &stats);
+    }
+    return stats.bytes_filled;
+}
+
+uint32_t raft_host_sample_held(const struct raft_host *host)
+{
+    return wal_pacing_held_ms(&host->waiters.pacing, env_now_ms(host->env));
+}
+
 void raft_host_sample_flushes(const struct raft_host *host,
                               struct flush_sample out[LIMIT_DATA_DIRS])
 {

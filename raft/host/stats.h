@@ -56,6 +56,11 @@ struct flush_sample {
 /* Sets out[i] for the disk with index i. */
 void raft_host_sample_flushes(const struct raft_host *host,
                               struct flush_sample out[LIMIT_DATA_DIRS]);
+/* The bytes that the WAL has ever zero-filled without the device's scheduler.
+ */
+uint64_t raft_host_sample_filled(const struct raft_host *host);
+/* For how long heavy producers have been held back (wal_pacing.h). */
+uint32_t raft_host_sample_held(const struct raft_host *host);
 /* For how long the next metadata entry has waited for a flush. */
 uint32_t raft_host_sample_metadata(struct raft_host *host);
 

@@ -9,6 +9,9 @@
 /* With three replicas, a broker leads a third of what it writes. */
 #define OWN_PART 3
 
+#define HELD_GAP_MS 1000
+#define HELD_MS_MAX 4000
+
 static struct wal_pacing_mark *mark_at(struct wal_pacing *p, uint32_t i)
 {
     return &p->marks[(p->head + i) % WAL_PACING_MARKS];
@@ -69,8 +72,25 @@ bool wal_pacing_admits(const struct wal_pacing *p, uint64_t size)
 {
     uint64_t limit =
         p->limit > WAL_PACING_BYTES_MIN ? p->limit : WAL_PACING_BYTES_MIN;
-    bool fits = p->total - p->durable_total + size <= limit ||
+    bool fits =
+        p->total - p->durable_total + size <= limit ||
         p->heavy_total - p->durable_heavy_total + size <= limit / OWN_PART;
     return p->heavy_position <= p->durable_position ||
            (fits && !wal_pacing_is_crowded(p));
+}
+
+void wal_pacing_note_held(struct wal_pacing *p, uint64_t now_ms)
+{
+    if (now_ms > p->held_last_ms + HELD_GAP_MS) {
+        p->held_since_ms = now_ms;
+    }
+    p->held_last_ms = now_ms;
+}
+
+uint32_t wal_pacing_held_ms(const struct wal_pacing *p, uint64_t now_ms)
+{
+    uint64_t ms = p->held_last_ms - p->held_since_ms;
+    return now_ms > p->held_last_ms + HELD_GAP_MS ? 0
+           : ms < HELD_MS_MAX                     ? (uint32_t)ms
+                                                  : HELD_MS_MAX;
 }

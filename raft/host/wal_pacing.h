@@ -22,6 +22,7 @@ struct wal_pacing {
     uint64_t position, durable_position;
     /* The same for this broker's heavy batches. */
     uint64_t heavy_total, durable_heavy_total, heavy_position;
+    uint64_t held_since_ms, held_last_ms;
     /* A ring of points in the queue, the oldest first. */
     struct wal_pacing_mark {
         uint64_t position, total, heavy_total, queued_bytes, ms;
@@ -40,6 +41,10 @@ bool wal_pacing_is_crowded(const struct wal_pacing *p);
 /* A broker always has a share of the limit, and at least one batch. Otherwise
  * the entries that it follows could leave nothing for its own producers. */
 bool wal_pacing_admits(const struct wal_pacing *p, uint64_t size);
+/* A heavy batch was not admitted. */
+void wal_pacing_note_held(struct wal_pacing *p, uint64_t now_ms);
+/* For how long that has kept happening, up to four seconds. */
+uint32_t wal_pacing_held_ms(const struct wal_pacing *p, uint64_t now_ms);
 
 struct group;
 /* The same for a Raft group's shard, which also keeps the end of its log buffer

@@ -3,6 +3,9 @@
 #include "base/assert.h"
 #include "raft/group/group_impl.h"
 
+/* The end of the log buffer is kept for appends up to this size. */
+#define SMALL_BYTES 2048
+
 /* ---- waiting for durability ---------------------------------------------- */
 
 void raft_host_wake_at(struct raft_host *host, struct group *g,
@@ -116,7 +119,10 @@ bool group_admits_heavy(struct group *g, uint64_t size)
     struct wal_waiters *w = &g->host->waiters;
 
     w->heavy_waits = w->heavy_waits || !wal_pacing_admits(&w->pacing, size);
-    return !w->heavy_waits && !buffer_is_short(g->host);
+    if (!w->heavy_waits && !buffer_is_short(g->host))
+        return true;
+    wal_pacing_note_held(&w->pacing, group_now(g));
+    return false;
 }
 
 bool group_wal_is_crowded(const struct group *g)
@@ -184,10 +190,13 @@ bool wal_waiters_reserve(struct group *g, uint64_t bytes, uint32_t records)
 {
     struct raft_host *host = g->host;
     struct wal_waiters *w = &host->waiters;
-    bool reserved = host->backend.reserve(host->backend_arg, bytes, records);
+    bool is_metadata = partition_id_equal(&g->creation.id, &GROUP_METADATA);
+    bool reserved =
+        (is_metadata || bytes <= SMALL_BYTES || !buffer_is_short(host)) &&
+        host->backend.reserve(host->backend_arg, bytes, records);
 
     w->n_reserved += reserved;
-    if (!reserved && partition_id_equal(&g->creation.id, &GROUP_METADATA) &&
+    if (!reserved && is_metadata &&
         (w->metadata_since_ms == 0 || w->metadata_last != group_last(g))) {
         w->metadata_since_ms = group_now(g);
         w->metadata_last = group_last(g);

@@ -259,6 +259,7 @@ void wal_stats(const struct wal *wal, struct wal_stats *out)
         .files = wal_files_count(&wal->files),
         .file_bytes = wal_file_bytes(wal),
         .files_begun = wal_files_begun(&wal->files),
+        .bytes_filled = wal->zero_fill.urgent_bytes,
         .bytes_erased = wal_erase_bytes(&wal->erase),
         .bytes_relogged = wal_relog_bytes(&wal->relog),
         .entries_moved = wal_tails_entries_moved(&wal->tails)};

@@ -280,6 +280,7 @@ struct wal_stats {
     uint64_t bytes_relogged; /* entries logged again to free a file */
     uint64_t entries_moved;  /* within the log buffer */
     uint64_t bytes_bypassed; /* written to where they are settled */
+    uint64_t bytes_filled;   /* zeros for a new file that could not wait */
     uint64_t bytes_erased;   /* zeros written over old records */
     /* of flushes, from giving one to the disk until it is durable */
     struct histogram flush;

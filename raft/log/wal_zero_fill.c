@@ -39,7 +39,7 @@ struct wal_fill {
     struct wal_file *extends; /* the file to extend; NULL: a new file */
     struct env_file *file;
     /* The worker's current step: */
-    bool running;
+    bool running, is_urgent;
     uint64_t step;
     uint8_t *meta; /* the new wal.meta; NULL until the last piece */
     size_t meta_size;
@@ -294,6 +294,7 @@ static void fill_continue(struct wal *wal)
         fill->meta = wal_meta_make(wal, number, size, &fill->meta_size);
     }
     fill->running = true;
+    fill->is_urgent = wanted;
     fill->work = (struct env_work){
         .run = fill_run, .done = fill_done, .arg = fill, .env = wal->env};
     io_submit(wanted ? NULL : wal->options.io, IO_FLUSH, wal->env, &fill->work);
@@ -307,6 +308,7 @@ static void fill_done(struct env_work *work)
     bool over = fill->status != ERR_OK || fill->meta != NULL;
     fill->running = false;
     fill->at += fill->step;
+    wal->zero_fill.urgent_bytes += fill->is_urgent ? fill->step : 0;
     if (wal_watch_is_busy(wal) && wal->life != WAL_CLOSING) {
         wal_turn_defer(wal); /* the check has waited for this step */
     }

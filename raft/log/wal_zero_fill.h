@@ -30,6 +30,7 @@ enum wal_fill_pause {
 struct wal_zero_fill {
     struct wal_fill *job;     /* the fill in progress, or NULL */
     uint64_t requested_bytes; /* a reservation needs a file this large */
+    uint64_t urgent_bytes;    /* ever written without the scheduler */
     enum wal_fill_pause pause;
     bool due;               /* the delay after opening the WAL has passed */
     uint64_t load_bytes;    /* the file size that the load has earned */

@@ -18,11 +18,11 @@ import time
 from pathlib import Path
 
 sys.path[:0] = [str(Path(__file__).resolve().parents[1] / name) for name in ("harness", "protocol")]
-import messages
-from harness import Report, comes_to, expect
-from launcher import Cluster
-from suite_wire import batch
-from turns import LONG, TOLD_EVERY
+import messages  # noqa: E402
+from harness import Report, comes_to, expect  # noqa: E402
+from launcher import Cluster  # noqa: E402
+from suite_wire import batch  # noqa: E402
+from turns import LONG, TOLD_EVERY  # noqa: E402
 
 TOPIC, GROUP = "wide", "crowd"
 INDEX = re.compile(r"(partition|index|partition_index|partition_id)$")

@@ -75,6 +75,7 @@ void shard_input_take(struct shard_input *shard, struct wait_input *sum)
 {
     struct wait_input *in = &shard->newest;
     sample_take(&sum->requests.broker, &in->requests.broker);
+    sum->held_ms = larger(sum->held_ms, in->held_ms);
     if (shard->age_ms > SHARD_SILENT_MS) {
         struct wait_sample blocked = {.ms = shard->age_ms - SHARD_SILENT_MS,
                                       .stuck_ms = shard->age_ms,
@@ -211,7 +212,7 @@ void wait_judge_tick(struct wait_judge *j, const struct fitness_cluster *c,
 {
     ASSERT(n_directories >= 1 && n_directories <= LIMIT_DATA_DIRS);
     struct wait_meter *m = &j->broker.meter;
-    uint32_t flush_ms = 0;
+    uint32_t flush_ms = in->held_ms;
     for (int i = 0; i < n_directories; i++) {
         flush_ms = larger(flush_ms, in->flushes[i].ms);
     }

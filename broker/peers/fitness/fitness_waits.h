@@ -18,6 +18,9 @@ struct wait_input {
     /* Flushes continue after the requests have moved to other brokers, as do
      * the pings that measure the links. */
     struct flush_sample flushes[LIMIT_DATA_DIRS];
+    /* Of raft_host_sample_held. An overloaded broker keeps its own waits short,
+     * so this stands in for them when its peers compare. */
+    uint32_t held_ms;
     /* What the WAL's device and the busiest link have delivered over
      * RATE_TICKS. Not set by the shards. */
     uint32_t disk_kib_per_s, disk_writes_per_s, link_kib_per_s;

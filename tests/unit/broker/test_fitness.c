@@ -438,6 +438,14 @@ START_TEST(test_fitness__busy_disks_explain_the_waits_for_them)
 }
 END_TEST
 
+START_TEST(test_fitness__holding_producers_back_is_a_wait_but_no_fault)
+{
+    begin_waits();
+    ck_assert_str_eq(wait_for(&input.held_ms, 4000, 8), "...");
+    ck_assert_uint_ge(reports[0].waits.peak_ms, 3000);
+}
+END_TEST
+
 START_TEST(test_fitness__many_writes_explain_the_waits_for_them)
 {
     struct wait_sample *s = &input.requests.broker;
@@ -844,6 +852,8 @@ int main(void)
     tcase_add_loop_test(c, test_fitness__a_disk_that_delivers_more_is_busy, 0,
                         2);
     tcase_add_test(c, test_fitness__busy_disks_explain_the_waits_for_them);
+    tcase_add_test(c,
+                   test_fitness__holding_producers_back_is_a_wait_but_no_fault);
     tcase_add_test(c,
                    test_fitness__a_demotion_that_moves_the_trouble_is_futile);
     tcase_add_loop_test(c, test_fitness__a_link_that_delivers_is_busy, 0, 2);

@@ -615,7 +615,8 @@ int main(void)
     tcase_add_test(tc, test_memory__long_answers_for_who_takes_them);
     tcase_add_test(tc, test_memory__answers_hold_their_own_bytes);
     tcase_add_test(tc, test_memory__wanted_elsewhere);
-    tcase_add_test(tc, test_memory__a_response_that_the_broker_holds_back_closes_nothing);
+    tcase_add_test(
+        tc, test_memory__a_response_that_the_broker_holds_back_closes_nothing);
     tcase_add_test(tc,
                    test_memory__a_pause_closes_only_clients_that_do_not_read);
     tcase_add_loop_test(tc, test_memory__a_new_client_has_the_full_time_to_read,

@@ -70,7 +70,8 @@ int main(void)
 {
     Suite *suite = suite_create("work_budget");
     TCase *c = tcase_create("work_budget");
-    tcase_add_test(c, test_work_budget__bounds_an_iteration_and_lets_timers_pass);
+    tcase_add_test(c,
+                   test_work_budget__bounds_an_iteration_and_lets_timers_pass);
     suite_add_tcase(suite, c);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

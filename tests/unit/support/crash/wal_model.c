@@ -689,8 +689,8 @@ void model_restart(struct model *m)
     sim_run_for(m->sim, 2 * SIM_S);
     ck_assert(m->closed);
     ck_assert_uint_eq(m->n_ops, 0);
-    /* The env keeps its list of timers. */
-    ck_assert_uint_le(sim_node_bytes(m->node), m->idle_bytes + 128);
+    /* The env keeps its two lists of timers. */
+    ck_assert_uint_le(sim_node_bytes(m->node), m->idle_bytes + 2 * 128);
     model_crash(m, SIM_DROP_ALL);
 }
 

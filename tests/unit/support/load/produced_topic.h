@@ -68,6 +68,7 @@ static inline void send_batches(int partitions, int32_t bytes)
         .batch = arena_copy(&arena, batch, size),
         .size = (uint32_t)size,
         .acks = -1,
+        .is_light = true, /* so that a backlog can form in the WAL */
         .api_version = 9,
         .cb = on_produced};
     batch_builder_free(&b);
