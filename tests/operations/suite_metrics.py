@@ -285,6 +285,9 @@ class Metrics(Monitoring):
                 "process_start_time_seconds": self.started,
                 "flotilla_disk_bytes": disk.f_blocks * disk.f_frsize,
                 "flotilla_disk_available_bytes": near(disk.f_bavail * disk.f_frsize, 10 * MIB),
+                "flotilla_disk_reserved_bytes": 0,
+                "flotilla_disk_waiting_bytes": 0,
+                "flotilla_disk_waiting_jobs": 0,
                 "flotilla_wal_files": len(wal),
                 "flotilla_wal_bytes": sum(map(os.path.getsize, wal)),
             }

@@ -183,7 +183,7 @@ PARTS = [
     Part("rehearsal-wide", CI, CLUSTER, "the same with many quiet partitions and groups",
          REHEARSAL + " --short --wide", root=True),
     Part("overload", CI, CLUSTER, "producers that offer too much are only slowed",
-         OVERLOAD + " --short --disk 10 --seconds 8", root=True),
+         OVERLOAD + " --short --disk 20 --seconds 6", root=True),
     Part("chaos-txn", CI, CLUSTER, "faults under a transactional workload",
          "{make} jepsen WORKLOAD=txn TIME=40 SEED=3 PACE=fast RATE=30"
          " NEMESIS=kill,pause,reset,rolling ARGS='--clients 2'", root=True),

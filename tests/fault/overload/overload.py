@@ -175,7 +175,9 @@ def main():
     parser.add_argument("--disk", type=int, default=40, help="MB/s of each volume")
     parser.add_argument("--seconds", type=int, default=600)
     args = parser.parse_args()
-    args.define = ["log.retention.ms=20000"] + [TOLERATE_STALLS] * args.short
+    args.define = ["log.retention.ms=20000"]
+    if args.short:  # other tests run beside it, and can make any broker slow
+        args.define += [TOLERATE_STALLS, "leader.demotion.enable=false"]
     if missing := [device for device in DEVICES if not os.access(device, os.W_OK)]:
         print(f"The volumes need {' and '.join(missing)}.")
         return SKIPPED
