@@ -3,9 +3,6 @@
 #include "base/assert.h"
 #include "raft/group/group_impl.h"
 
-/* The end of the log buffer is kept for appends up to this size. */
-#define SMALL_BYTES 2048
-
 /* ---- waiting for durability ---------------------------------------------- */
 
 void raft_host_wake_at(struct raft_host *host, struct group *g,
@@ -190,13 +187,10 @@ bool wal_waiters_reserve(struct group *g, uint64_t bytes, uint32_t records)
 {
     struct raft_host *host = g->host;
     struct wal_waiters *w = &host->waiters;
-    bool is_metadata = partition_id_equal(&g->creation.id, &GROUP_METADATA);
-    bool reserved =
-        (is_metadata || bytes <= SMALL_BYTES || !buffer_is_short(host)) &&
-        host->backend.reserve(host->backend_arg, bytes, records);
+    bool reserved = host->backend.reserve(host->backend_arg, bytes, records);
 
     w->n_reserved += reserved;
-    if (!reserved && is_metadata &&
+    if (!reserved && partition_id_equal(&g->creation.id, &GROUP_METADATA) &&
         (w->metadata_since_ms == 0 || w->metadata_last != group_last(g))) {
         w->metadata_since_ms = group_now(g);
         w->metadata_last = group_last(g);
