@@ -275,7 +275,7 @@ static int overload(const struct load *load, const char *settings)
 /* The light producer writes to the same partitions. */
 START_TEST(test_overload__only_slows_the_heavy_producers)
 {
-    const struct load loads[] = {{1, 8, 12, 1000000, 4, 10000, 20},
+    const struct load loads[] = {{1, 8, 12, 1000000, 4, 30000, 20},
                                  {1, 10, 12, 16000, 40, 30000, 20}};
     ck_assert_int_ge(overload(&loads[_i], ""), 65);
     ck_assert_uint_eq(seen.timed_out, 0);
