@@ -175,6 +175,23 @@ static void await_next_turn(struct connections *all)
     }
 }
 
+/* Enough of the frame came to keep its memory while others wait. */
+static void frame_progressed(struct connection *c)
+{
+    c->progress_ms = env_now_ms(c->all->env);
+    c->progress_have = c->frame_have;
+}
+
+/* Reading may have stopped too, whatever the connection first waited for. */
+static void end_wait(struct connection *c)
+{
+    unstarve(c);
+    frame_progressed(c);
+    if (c->stream != NULL) {
+        env_stream_resume(c->stream);
+    }
+}
+
 bool connection_may_answer(struct connection *c)
 {
     if (!is_answer_room(c)) {
@@ -185,6 +202,9 @@ bool connection_may_answer(struct connection *c)
         starve(c, WANT_TURN, 0);
         await_next_turn(c->all);
         return false;
+    }
+    if (c->starved && c->want != WANT_READ) {
+        end_wait(c);
     }
     c->all->may_begin_one &= request_is_answered_shortly(&c->waiting->rq);
     return true;
@@ -212,13 +232,6 @@ void connections_return_building(struct connections *all, size_t size)
     if (size > 0) {
         wake_soon(all);
     }
-}
-
-/* Enough of the frame came to keep its memory while others wait. */
-static void frame_progressed(struct connection *c)
-{
-    c->progress_ms = env_now_ms(c->all->env);
-    c->progress_have = c->frame_have;
 }
 
 /* Is there so much, for one that is, or is not, in the middle of a frame? Nor
@@ -301,12 +314,8 @@ static void wake(struct env_deferred *d)
             return; /* it asked after this began */
         }
         if (is_worth_waking(c)) {
-            unstarve(c);
-            frame_progressed(c);
             connection_turn_soon(c);
-            if (c->stream != NULL) {
-                env_stream_resume(c->stream);
-            }
+            end_wait(c);
         }
     }
 }

@@ -53,6 +53,8 @@ void connection_check(const struct connection *c)
     ASSERT(IMPLIES(c->n_begun == 0, c->pipeline.bytes.in_flight == 0 &&
                                         c->pipeline.time.in_flight == 0));
     ASSERT(c->waiting == NULL || c->waiting->state == SLOT_WAITING);
+    /* Nothing would wake it otherwise. */
+    ASSERT(IMPLIES(c->starved && c->want != WANT_READ, c->waiting != NULL));
     ASSERT(c->all->answers <= c->all->memory);
     ASSERT(c->all->building <= c->all->memory);
     ASSERT(c->all->parked <= c->all->memory);

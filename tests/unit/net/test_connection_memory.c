@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/env/loop/work_budget.h"
 #include "base/mem.h"
 #include "net/limits.h"
 #include "net/wire/connection.h"
@@ -42,6 +43,11 @@ static void gather(void *arg)
 }
 static void handle(struct request *rq)
 {
+    if (rq->api_key == API_PRODUCE && rq->body_size < 1000) {
+        work_budget_spend(rq->env, WORK_BUDGET_STEPS);
+        request_no_response(rq);
+        return;
+    }
     if (rq->api_key == API_PRODUCE) { /* it waits for its partition */
         gathered[n_gathered++] = rq;
         return;
@@ -358,11 +364,24 @@ static void act_produce(struct client *c)
     }
 }
 
+/* The first small request uses up the event loop's iteration, so the second has
+ * to wait for its turn. */
+static void act_produce_after_a_wait(struct client *c)
+{
+    static const uint8_t frames[2][4 + 512] = {{0, 0, 2, 0, 0, 0, 0, 3},
+                                               {0, 0, 2, 0, 0, 0, 0, 3}};
+    send_bytes(c, frames, sizeof frames);
+    c->act = act_produce;
+    env_timer_start(&c->timer, 100);
+}
+
+static void (*producer_act)(struct client *c);
+
 static void boot_producers(struct env *env, void *arg)
 {
     (void)arg;
     for (int i = 0; i < BAD; i++) {
-        open_client(env, &bad[i], act_produce);
+        open_client(env, &bad[i], producer_act);
     }
 }
 
@@ -374,6 +393,7 @@ static void call_end_produce(struct env *env, void *rq)
 
 START_TEST(test_memory__waiting_producers_stop_the_reading)
 {
+    producer_act = _i == 0 ? act_produce : act_produce_after_a_wait;
     start_world(boot_producers);
     for (int i = 0; i < BAD; i++) {
         ck_assert_uint_le(run_ms(i == 0 ? 3000 : 50),
@@ -610,7 +630,8 @@ int main(void)
     TCase *tc = tcase_create("all");
     tcase_set_timeout(tc, 120);
     tcase_add_test(tc, test_memory__halves_stop_nobody);
-    tcase_add_test(tc, test_memory__waiting_producers_stop_the_reading);
+    tcase_add_loop_test(tc, test_memory__waiting_producers_stop_the_reading, 0,
+                        2);
     tcase_add_test(tc, test_memory__answers_that_nobody_takes);
     tcase_add_test(tc, test_memory__long_answers_for_who_takes_them);
     tcase_add_test(tc, test_memory__answers_hold_their_own_bytes);
