@@ -54,6 +54,7 @@ struct fitness_monitor {
     /* Each shard's newest env_writes_counted, and the increase in this tick. */
     uint64_t writes_counted[BROKER_SHARDS_MAX], new_writes;
     uint64_t filled[BROKER_SHARDS_MAX], newly_filled; /* bytes of WAL files */
+    uint32_t overload_ticks; /* for so long it still counts as overloaded */
     /* For each directory, the counts of its device in the previous tick. */
     struct io_stats io[LIMIT_DATA_DIRS];
     struct fitness_outcome outcome;
@@ -523,6 +524,10 @@ static void judge(struct fitness_monitor *m, struct fitness *out)
     measure(m, own);
     measure_load(m, &waits, &own->load);
     raise_to(&own->disk.peak_ms, waits.held_ms / 2);
+    m->overload_ticks = waits.held_ms >= SLOW_WAIT_MS
+                            ? DEVICE_METER_TICKS
+                            : m->overload_ticks - (m->overload_ticks > 0);
+    own->load.is_overloaded = m->overload_ticks > 0;
     add_findings(m, own);
     judge_waits(m, &waits, own);
     gather(m, FINDINGS_MS, &cluster);

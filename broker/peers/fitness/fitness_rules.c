@@ -11,6 +11,7 @@
 struct load {
     enum fitness_measure measure;
     uint32_t floor, percent;
+    bool needs_overload; /* of at least half of the peers */
 };
 
 /* A condition holds if the measure reaches the threshold, is OUTLIER_FACTOR
@@ -27,15 +28,17 @@ struct condition {
 
 /* clang-format off */
 /* A disk that is slower than its peers for the same work is faulty. One that
- * does clearly more work is busy. */
-#define BUSY_DISK {MEASURE_DISK_KIB, BUSY_DISK_KIB, 125}, {MEASURE_DISK_WRITES, BUSY_DISK_WRITES, 125}
-#define KEEPS_UP  {MEASURE_ACKED_KIB, 1024, 50}, {MEASURE_ACKED_BATCHES, 1000, 50}
-#define FUTILE    {MEASURE_FUTILE, 1, 0}
+ * does clearly more work is busy. So is one that nearly keeps up with saturated
+ * peers, because a few percent of load then make a long queue. */
+#define BUSY_DISK {MEASURE_DISK_KIB, BUSY_DISK_KIB, 125, false}, {MEASURE_DISK_KIB, BUSY_DISK_KIB, 70, true}, \
+                  {MEASURE_DISK_WRITES, BUSY_DISK_WRITES, 125, false}
+#define KEEPS_UP  {MEASURE_ACKED_KIB, 1024, 50, false}, {MEASURE_ACKED_BATCHES, 1000, 50, false}
+#define FUTILE    {MEASURE_FUTILE, 1, 0, false}
 
 static const struct load disk_load[] = {BUSY_DISK, FUTILE, {0}};
 static const struct load link_load[] = {KEEPS_UP, FUTILE, {0}};
-static const struct load any_load[] = {BUSY_DISK, KEEPS_UP, {MEASURE_BUSY_FOLLOWERS, 2, 0}, FUTILE, {0}};
-static const struct load directory_load[] = {{MEASURE_DIRECTORY_KIB, 8192, 0}, FUTILE, {0}};
+static const struct load any_load[] = {BUSY_DISK, KEEPS_UP, {MEASURE_BUSY_FOLLOWERS, 2, 0, false}, FUTILE, {0}};
+static const struct load directory_load[] = {{MEASURE_DIRECTORY_KIB, 8192, 0, false}, FUTILE, {0}};
 
 /* A rule holds if any of its conditions does. A demoted broker gets no
  * requests, so background work prolongs its fault. */
@@ -118,6 +121,7 @@ static bool is_busy(const struct fitness_subject *s, const struct load *l)
     for (; l != NULL && l->measure != MEASURE_NONE; l++) {
         uint64_t own = s->own->of[l->measure];
         if (own >= l->floor &&
+            !(l->needs_overload && most_peers(s, MEASURE_OVERLOADED, 0, 0)) &&
             (l->percent == 0 ||
              !most_peers(s, l->measure, own * 100 / l->percent + 1,
                          UINT32_MAX))) {
