@@ -24,6 +24,7 @@
 #include "base/assert.h"
 #include "base/env/disk_space.h"
 #include "base/env/scheduler/io_scheduler.h"
+#include "base/env/scheduler/io_slice.h"
 #include "base/log/log.h"
 #include "raft/limits.h"
 #include "raft/recovery/catchup_impl.h"
@@ -55,16 +56,16 @@
 #define SHORT_RETRY_MS 1000
 /* How long deleted files have to come back (wal_watch.h). */
 #define MISSING_MS 10000
-/* Rounds of up to so many bytes in a few groups, as a moderate load makes them,
- * run one job after the other if nobody waits for them: several at once gain
- * little time, and the log's writes, which clients do wait for, queue behind
- * them. */
-#define ROUND_GENTLE_BYTES ((uint64_t)48 << 20)
-/* Jobs also wait for the device's scheduler, so that a commit does not queue
- * behind a whole round. That ends when the round is this old, or when the WAL
- * has taken this much since it began, because the log buffer fills. */
+/* The jobs of a round up to this size wait for the device's scheduler if nobody
+ * waits for them, so that a commit does not queue behind the whole round. */
+#define SCHEDULED_ROUND_BYTES ((uint64_t)48 << 20)
+/* That ends when the round is this old, or when the WAL has taken this much
+ * since it began, because the log buffer fills. */
 #define SCHEDULED_MS 1500
 #define SCHEDULED_LOGGED_BYTES ((uint64_t)16 << 20)
+/* A larger job writes in slices even then. Otherwise a slow disk would have
+ * seconds of buffered writes in its queue, ahead of every commit. */
+#define UNSLICED_BYTES ((uint64_t)256 << 10)
 
 struct settle_item {
     struct settle_round *round;
@@ -102,7 +103,6 @@ struct settle_round {
     uint32_t n, next, running;
     struct settle_batch batches[SETTLE_RUNNING_MAX];
     uint64_t bytes;           /* of its groups' entries */
-    uint32_t width;           /* jobs that run side by side */
     uint64_t scheduled_until; /* in logged_bytes; 0: the round is urgent */
     enum round_stage stage;
     bool whole_fs;
@@ -374,10 +374,16 @@ void settle_tick(struct raft_host *host)
 static void item_run(struct settle_item *item, uint8_t *scratch)
 {
     struct settle_job *job = &item->job;
+    bool slices = job->bytes > UNSLICED_BYTES && item->round->disk == NULL &&
+                  io_slice_bytes() == SIZE_MAX;
 
+    if (slices)
+        io_slices_begin(SETTLE_SCRATCH);
     job->scratch = scratch;
     job->status = job->run != NULL ? job->run(job) : ERR_OK;
     item->status = job->status;
+    if (slices)
+        io_slices_end();
 }
 
 static void item_sync(struct settle_item *item)
@@ -855,7 +861,7 @@ static void sync_whole(struct settle_round *round)
 static uint32_t batch_size(const struct settle_round *round)
 {
     const struct settle_item *items = &round->items[round->next];
-    uint32_t max = round->whole_fs ? round->n / round->width : 1;
+    uint32_t max = round->whole_fs ? round->n / SETTLE_RUNNING_MAX : 1;
     uint64_t bytes = items[0].job.bytes;
     uint32_t n = 1;
 
@@ -894,7 +900,7 @@ static void batch_submit(struct settle_round *round)
 static void round_next(struct settle_round *round)
 {
     round_moved(round);
-    while (round->next < round->n && round->running < round->width) {
+    while (round->next < round->n && round->running < SETTLE_RUNNING_MAX) {
         if (item_is_skipped(&round->items[round->next]))
             round->next++;
         else
@@ -1041,13 +1047,10 @@ static void round_take(struct settle_round *round, uint32_t max)
     due->n = left;
     round->bytes = bytes;
     round->whole_fs = round->n > SYNC_EACH_MAX;
-    /* Mostly written by the WAL bypass: the disk is busy, and small fsyncs one
-     * after the other would each wait behind large writes. */
+    /* Mostly written by the WAL bypass: the disk is busy, and the rest is too
+     * little to delay a commit. */
     waited_for = waited_for || to_write < bytes / 2;
-    round->width = waited_for || round->whole_fs || bytes > ROUND_GENTLE_BYTES
-                       ? SETTLE_RUNNING_MAX
-                       : 1;
-    if (!waited_for && bytes <= ROUND_GENTLE_BYTES && round->disk == NULL)
+    if (!waited_for && bytes <= SCHEDULED_ROUND_BYTES && round->disk == NULL)
         round->scheduled_until = logged_bytes(host) + SCHEDULED_LOGGED_BYTES;
 }
 

@@ -9,6 +9,10 @@
 /* With three replicas, a broker leads a third of what it writes. */
 #define OWN_PART 3
 
+/* A longer wait in the queue shows that the disk is busy. */
+#define BUSY_MS 50
+#define BUSY_KEPT_MS 300
+
 #define HELD_GAP_MS 1000
 #define HELD_MS_MAX 4000
 
@@ -59,8 +63,17 @@ void wal_pacing_durable(struct wal_pacing *p, uint64_t position,
         p->durable_heavy_total = m->heavy_total;
         p->limit = flow_limit_next(p->limit, m->queued_bytes, now_ms - m->ms,
                                    WAL_PACING_MS);
+        if (now_ms - m->ms > BUSY_MS) {
+            p->busy_until_ms = now_ms + BUSY_KEPT_MS;
+        }
         p->head = (p->head + 1) % WAL_PACING_MARKS;
     }
+}
+
+bool wal_pacing_is_busy(const struct wal_pacing *p, uint64_t now_ms)
+{
+    return now_ms < p->busy_until_ms ||
+           (p->n > 0 && now_ms - p->marks[p->head].ms > BUSY_MS);
 }
 
 bool wal_pacing_is_crowded(const struct wal_pacing *p)

@@ -22,7 +22,7 @@ struct wal_pacing {
     uint64_t position, durable_position;
     /* The same for this broker's heavy batches. */
     uint64_t heavy_total, durable_heavy_total, heavy_position;
-    uint64_t held_since_ms, held_last_ms;
+    uint64_t held_since_ms, held_last_ms, busy_until_ms;
     /* A ring of points in the queue, the oldest first. */
     struct wal_pacing_mark {
         uint64_t position, total, heavy_total, queued_bytes, ms;
@@ -38,6 +38,8 @@ void wal_pacing_note_heavy(struct wal_pacing *p, uint64_t size);
 void wal_pacing_durable(struct wal_pacing *p, uint64_t position,
                         uint64_t now_ms);
 bool wal_pacing_is_crowded(const struct wal_pacing *p);
+/* Whether the disk has lately been near its limit. */
+bool wal_pacing_is_busy(const struct wal_pacing *p, uint64_t now_ms);
 /* A broker always has a share of the limit, and at least one batch. Otherwise
  * the entries that it follows could leave nothing for its own producers. */
 bool wal_pacing_admits(const struct wal_pacing *p, uint64_t size);
@@ -48,8 +50,11 @@ uint32_t wal_pacing_held_ms(const struct wal_pacing *p, uint64_t now_ms);
 
 struct group;
 /* The same for a Raft group's shard, which also keeps the end of its log buffer
- * for the others. After false, wait with raft_host_on_room. */
+ * for the others, and lets a follower catch up if the disks are all saturated.
+ * After false, wait with raft_host_on_room. */
 bool group_admits_heavy(struct group *g, uint64_t size);
+/* Whether a healthy follower has begun to fall behind (group_window.c). */
+bool group_has_late_follower(const struct group *g);
 /* Whether even light producers' batches must count as heavy. */
 bool group_wal_is_crowded(const struct group *g);
 void group_note_heavy(struct group *g, uint64_t size);

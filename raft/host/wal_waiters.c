@@ -111,12 +111,21 @@ static bool buffer_is_short(const struct raft_host *host)
            wal_buffer_is_nearly_full(host->wal);
 }
 
+/* Of equal, saturated disks, one falls ever further behind, because commits do
+ * not need it. So the others give up a little of their rate. They give up no
+ * more for a faulty follower, since their own disks are then no longer busy. */
+static bool waits_for_follower(const struct group *g)
+{
+    return wal_pacing_is_busy(&g->host->waiters.pacing, group_now(g)) &&
+           group_has_late_follower(g);
+}
+
 bool group_admits_heavy(struct group *g, uint64_t size)
 {
     struct wal_waiters *w = &g->host->waiters;
 
     w->heavy_waits = w->heavy_waits || !wal_pacing_admits(&w->pacing, size);
-    if (!w->heavy_waits && !buffer_is_short(g->host))
+    if (!w->heavy_waits && !buffer_is_short(g->host) && !waits_for_follower(g))
         return true;
     wal_pacing_note_held(&w->pacing, group_now(g));
     return false;

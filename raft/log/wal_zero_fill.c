@@ -14,6 +14,8 @@
 #define FILL_PAUSE_MS 10
 /* The piece size when the WAL is waiting for the file. */
 #define FILL_PIECE_WANTED ((uint64_t)1 << 20)
+/* If a piece takes longer, the disk has no bandwidth to spare for zeros. */
+#define FILL_SLOW_MS 100
 /* A new WAL gets its second file after this time, or after this many bytes. */
 #define FILL_AFTER_MS 1000
 #define FILL_AFTER_BYTES ((uint64_t)256 << 10)
@@ -40,7 +42,9 @@ struct wal_fill {
     struct env_file *file;
     /* The worker's current step: */
     bool running, is_urgent;
-    uint64_t step;
+    bool allocates; /* the rest of the file, without writing it */
+    bool was_slow;  /* the previous step */
+    uint64_t step, step_begun_ms;
     uint8_t *meta; /* the new wal.meta; NULL until the last piece */
     size_t meta_size;
     enum err status;
@@ -95,7 +99,10 @@ static enum err fill_step(struct env *env, struct wal_fill *fill)
 {
     enum err e =
         fill->file == NULL ? file_make(env, fill->path, &fill->file) : ERR_OK;
-    if (e == ERR_OK && fill->step > 0) {
+    if (e == ERR_OK && fill->allocates) {
+        env_file_allocate(fill->file, fill->at, fill->step);
+        e = env_file_truncate(fill->file, fill->at + fill->step);
+    } else if (e == ERR_OK && fill->step > 0) {
         e = fill_zeros(fill->file, fill->at, fill->step);
     }
     if (e != ERR_OK || fill->meta == NULL) {
@@ -265,6 +272,26 @@ static bool rest_does_not_fit(const struct wal *wal, uint64_t rest)
            !disk_space_has_twice(wal->options.space, rest / 2);
 }
 
+/* Whether to allocate the rest of the file at once. The first write to each of
+ * its blocks is then slower, but the WAL does not stop to wait for zeros. If
+ * so, it makes the file larger, because its fsyncs take seconds too. */
+static bool choose_allocation(struct wal *wal)
+{
+    struct wal_fill *fill = wal->zero_fill.job;
+    if (!fill->was_slow || !(is_wanted(wal) || is_behind(wal)) ||
+        !disk_space_has_twice(wal->options.space, fill->bytes - fill->at)) {
+        return false;
+    }
+    uint64_t bytes = file_size_for(wal, GROWTH * file_size_for(wal, 0));
+    if (bytes > fill->bytes &&
+        wal_file_bytes(wal) + bytes - fill->from <= wal->options.bytes_max &&
+        disk_space_for_log(wal->options.space, bytes - fill->bytes)) {
+        fill->bytes = bytes;
+        report_size(wal);
+    }
+    return true;
+}
+
 static void fill_done(struct env_work *work);
 
 static void fill_continue(struct wal *wal)
@@ -278,10 +305,11 @@ static void fill_continue(struct wal *wal)
     if (fill->extends != NULL) { /* the check may have replaced it */
         fill->file = fill->extends->file;
     }
-    bool wanted = is_wanted(wal);
+    fill->allocates = choose_allocation(wal);
+    bool wanted = is_wanted(wal) || fill->allocates;
     uint64_t rest = fill->bytes - fill->at;
     uint64_t piece = wanted ? FILL_PIECE_WANTED : FILL_PIECE;
-    fill->step = rest < piece ? rest : piece;
+    fill->step = rest < piece || fill->allocates ? rest : piece;
     uint64_t size = fill->at + fill->step;
     bool ends_early =
         (wanted && size - fill->from >= wal->options.file_bytes / 4) ||
@@ -294,7 +322,8 @@ static void fill_continue(struct wal *wal)
         fill->meta = wal_meta_make(wal, number, size, &fill->meta_size);
     }
     fill->running = true;
-    fill->is_urgent = wanted;
+    fill->is_urgent = wanted && !fill->allocates;
+    fill->step_begun_ms = env_now_ms(wal->env);
     fill->work = (struct env_work){
         .run = fill_run, .done = fill_done, .arg = fill, .env = wal->env};
     io_submit(wanted ? NULL : wal->options.io, IO_FLUSH, wal->env, &fill->work);
@@ -307,6 +336,7 @@ static void fill_done(struct env_work *work)
     ASSERT(wal->zero_fill.job == fill);
     bool over = fill->status != ERR_OK || fill->meta != NULL;
     fill->running = false;
+    fill->was_slow = env_now_ms(wal->env) - fill->step_begun_ms > FILL_SLOW_MS;
     fill->at += fill->step;
     wal->zero_fill.urgent_bytes += fill->is_urgent ? fill->step : 0;
     if (wal_watch_is_busy(wal) && wal->life != WAL_CLOSING) {

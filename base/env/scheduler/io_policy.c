@@ -20,6 +20,9 @@
 #define OWED_MAX (INT64_C(2) << 20)
 /* What a first commit or a flush may have to wait for. */
 #define SLICE_MAX_NS (50 * MS)
+/* A commit that takes longer shows that the device is saturated. */
+#define SATURATED_NS (100 * MS)
+#define SATURATED_SLICE (4 * IO_SLICE_MIN)
 #define PAUSE_MAX_NS (500 * MS)
 /* Running steps hang if none ends for four times the last step's duration,
  * within these bounds. */
@@ -122,6 +125,9 @@ void io_policy_commit(struct io_policy *p, uint64_t now_ns, uint64_t ns,
             p->baseline_ns == 0 ? ns : (7 * p->baseline_ns + ns) / 8;
         p->baseline_at_ns = now_ns;
     }
+    if (ns > SATURATED_NS && bytes >= IO_SLICE_MIN) {
+        p->saturated_until_ns = now_ns + RECENT_NS;
+    }
     p->committed_ns = now_ns;
     p->last_commit_ns = ns;
     p->interval.commits++;
@@ -178,18 +184,24 @@ bool io_policy_next(struct io_policy *p, uint64_t now_ns, struct io_grant *out)
     forget_hanging_steps(p, now_ns);
     ASSERT(p->depth >= DEPTH_MIN && p->depth <= DEPTH_MAX);
     ASSERT(p->released <= p->waiting[IO_CONSUME]);
-    if (p->released == 0 && (p->running >= steps_max || p->draining)) {
+    bool is_urgent = p->released == 0 && p->waiting[IO_FLUSH] > 0 &&
+                     now_ns < p->saturated_until_ns;
+    if (p->released == 0 && !is_urgent &&
+        (p->running >= steps_max || p->draining)) {
         p->interval.waited = true;
         return false;
     }
-    enum io_class c = p->released > 0 ? IO_CONSUME : next_class(p);
+    enum io_class c = p->released > 0 ? IO_CONSUME
+                      : is_urgent     ? IO_FLUSH
+                                      : next_class(p);
     /* Few steps get larger slices, which are more efficient. */
     uint64_t sharers = clamp(p->running + waiting, 1, steps_max);
     uint64_t slice = IO_SLICE_MIN * p->depth / IO_DEPTH_ONE / sharers;
     *out = (struct io_grant){
         .io_class = c,
-        .start_ns = at_least(p->resume_ns, now_ns),
-        .slice_bytes = at_least(slice - slice % ENV_BLOCK_SIZE, IO_SLICE_MIN),
+        .start_ns = is_urgent ? now_ns : at_least(p->resume_ns, now_ns),
+        .slice_bytes = at_least(slice - slice % ENV_BLOCK_SIZE,
+                                is_urgent ? SATURATED_SLICE : IO_SLICE_MIN),
         .epoch = p->epoch};
     ASSERT(p->waiting[c] > 0);
     p->released -= p->released > 0;

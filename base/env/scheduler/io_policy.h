@@ -11,6 +11,10 @@
  * - It rises in any case until background I/O has its minimum share.
  * - Without commits, it rises until a slice waits for the device.
  *
+ * If the commits saturate the device, each slice waits for a long queue. A
+ * flush then begins at any depth and has large slices. It would otherwise fall
+ * behind until the WAL has no space, which stops all commits.
+ *
  * Waiting classes share the device's time by weight, so none starves, and one
  * class alone gets all of it.
  *
@@ -58,6 +62,7 @@ struct io_policy {
     uint32_t released; /* waiting consumers that may begin at any depth */
     uint64_t committed_ns, last_commit_ns; /* its end (0: none), its duration */
     uint64_t baseline_ns, baseline_at_ns;
+    uint64_t saturated_until_ns;
     int64_t owed;  /* bytes that background I/O lacks of its minimum share */
     bool draining; /* for a pause that renews the baseline */
     struct io_interval interval;

@@ -172,6 +172,17 @@ START_TEST(test_io_policy__commits_come_first_but_starve_no_class)
 }
 END_TEST
 
+/* Each committed byte may have to be flushed. */
+START_TEST(test_io_policy__flushes_keep_pace_with_saturating_commits)
+{
+    begin(25 * MB, MS, 1000 * MB);
+    run(5 * SECOND);
+    add_jobs(IO_FLUSH, 32);
+    run(10 * SECOND);
+    ck_assert_uint_ge(m.bytes[IO_FLUSH], m.bytes[IO_COMMIT]);
+}
+END_TEST
+
 START_TEST(test_io_policy__an_idle_class_saves_no_share)
 {
     begin(125 * MB, MS, 0);
@@ -261,6 +272,8 @@ int main(void)
                         3);
     tcase_add_loop_test(c, test_io_policy__one_job_gets_an_idle_device, 0, 3);
     tcase_add_test(c, test_io_policy__commits_come_first_but_starve_no_class);
+    tcase_add_test(c,
+                   test_io_policy__flushes_keep_pace_with_saturating_commits);
     tcase_add_test(c, test_io_policy__an_idle_class_saves_no_share);
     tcase_add_test(c, test_io_policy__the_baseline_follows_the_load);
     tcase_add_test(c, test_io_policy__hanging_steps_stop_no_others);

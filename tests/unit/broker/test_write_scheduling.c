@@ -74,14 +74,14 @@ static uint64_t scheduled_bytes(void)
     return stats.classes[IO_FLUSH].bytes;
 }
 
-/* The flush takes 0.1 s (_i = 0), or 3 s. */
+/* The flush takes 0.1 s (_i = 0), or 8 s. */
 START_TEST(test_scheduling__a_late_flush_stops_waiting_for_its_turn)
 {
     begin(8, "wal.apart.bytes=1000000\nwal.file.bytes=8388608");
     produce(8, 300000);
     sim_run_for(sim, SIM_S);
     uint64_t before = scheduled_bytes();
-    sim_disk_bandwidth(broker.node, _i == 0 ? 24000000 : 800000);
+    sim_disk_bandwidth(broker.node, _i == 0 ? 24000000 : 300000);
     ck_assert(sim_run_while_not(sim, is_flushing, NULL, 10 * SIM_S));
     ck_assert(sim_run_while_not(sim, is_flushed, NULL, 10 * SIM_S));
     uint64_t batches = (scheduled_bytes() - before) / 300000;

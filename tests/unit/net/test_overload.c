@@ -47,6 +47,7 @@ static struct unit_broker units[BROKERS];
 static int leaders[PARTITIONS];
 static struct iovec frames[2][PARTITIONS]; /* heavy and light */
 static bool is_over;
+static unsigned first_disk_percent = 100; /* of the others' rate */
 static struct {
     uint64_t acknowledged, heavy_bytes, timed_out, other_errors, unanswered;
     uint64_t light_ms; /* the longest wait */
@@ -249,7 +250,8 @@ static int overload(const struct load *load, const char *settings)
     sim_node_start(host, NULL, NULL);
     sim_on_log(sim, on_log, NULL);
     for (int i = 0; i < BROKERS; i++) {
-        sim_disk_bandwidth(units[i].node, rate);
+        sim_disk_bandwidth(units[i].node,
+                           i > 0 ? rate : rate / 100 * first_disk_percent);
     }
     uint64_t terms = sum_of_terms();
     for (int i = 0; i < load->producers; i++) {
@@ -296,9 +298,21 @@ END_TEST
 START_TEST(test_overload__full_followers_cause_no_election)
 {
     const struct load loads[] = {{2, 10, 12, 4000, 100, 30000, 25},
-                                 {1, 15, 12, 4000, 100, 30000, 30}};
+                                 {1, 15, 12, 4000, 100, 30000, 30},
+                                 {4, 20, 12, 4000, 100, 30000, 30}};
     ck_assert_int_ge(
-        overload(&loads[_i], _i == 0 ? "log.buffer.bytes=33554432\n" : ""), 35);
+        overload(&loads[_i], _i != 1 ? "log.buffer.bytes=33554432\n" : ""), 35);
+    ck_assert_uint_le(seen.light_ms, 2000);
+}
+END_TEST
+
+/* Commits do not need the slowest disk, so its queue could grow without end. */
+START_TEST(test_overload__a_slightly_slower_follower_keeps_up)
+{
+    const struct load load = {2, 20, 12, 200000, 8, 30000, 40};
+    first_disk_percent = 95;
+    ck_assert_int_ge(overload(&load, ""), 75);
+    ck_assert_uint_le(seen.light_ms, 2000);
 }
 END_TEST
 
@@ -318,7 +332,8 @@ int main(void)
     tcase_add_loop_test(c, test_overload__only_slows_the_heavy_producers, 0, 2);
     tcase_add_test(c, test_overload__a_batch_that_times_out_is_not_written);
     tcase_add_loop_test(c, test_overload__full_followers_cause_no_election, 0,
-                        2);
+                        3);
+    tcase_add_test(c, test_overload__a_slightly_slower_follower_keeps_up);
     tcase_add_test(c, test_overload__scarce_memory_closes_no_connection);
     suite_add_tcase(suite, c);
     SRunner *runner = srunner_create(suite);

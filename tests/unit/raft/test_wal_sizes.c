@@ -103,6 +103,29 @@ START_TEST(test_wal_sizes__a_light_load_keeps_files_small_on_a_large_disk)
 }
 END_TEST
 
+/* The entries take 90% of the disk's bandwidth, so zero-filling could not keep
+ * up. The power then fails at various points of a file's life. */
+START_TEST(test_wal_sizes__a_slow_disk_gets_files_without_zero_filling)
+{
+    const enum sim_crash how[] = {SIM_DROP_ALL, SIM_RANDOM, SIM_TORN};
+    uint32_t size = 50000;
+    int rejected = 0;
+    begin_on(100 * DISK, 0);
+    sim_disk_bandwidth(m.node, 2800000);
+    for (int i = 0; i < 100 + 25 * _i; i++) {
+        sim_node_call(m.node, 0, call_append, &size);
+        rejected += m.wait_room;
+        model_run_us(&m, 20000);
+    }
+    ck_assert_int_eq(rejected, 0);
+    ck_assert(_i < 12 || wal_file_bytes(m.wal) >= 32 * MIB);
+    model_crash(&m, how[_i % 3]);
+    m.options.space = NULL; /* it was in the node's memory */
+    ck_assert_int_eq(model_open(&m), ERR_OK);
+    model_end(&m);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("wal_sizes");
@@ -115,6 +138,9 @@ int main(void)
                    test_wal_sizes__large_entries_fit_when_others_took_all);
     tcase_add_test(
         tcase, test_wal_sizes__a_light_load_keeps_files_small_on_a_large_disk);
+    tcase_add_loop_test(
+        tcase, test_wal_sizes__a_slow_disk_gets_files_without_zero_filling, 0,
+        15);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
