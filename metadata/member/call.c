@@ -6,6 +6,7 @@
 #include <utlist.h>
 
 #include "base/assert.h"
+#include "base/env/loop/work_budget.h"
 #include "base/codec/be.h"
 #include "base/mem.h"
 #include "metadata/limits.h"
@@ -22,7 +23,12 @@
 /* Place of the time left in the body: format, kind, request. */
 #define TIMEOUT_AT 18
 
+/* A step of the event loop's budget, for deciding and answering a change. */
+#define STEP_BYTES 16
+#define LARGE_BYTES 4096
+
 static void call_send(struct call *call);
+static void calls_start_queued(struct calls *calls);
 
 static enum change_kind kind_of(const struct call *call)
 {
@@ -114,6 +120,9 @@ static void call_timer(struct env_timer *timer)
     ASSERT(call->state != CALL_SENDING && call->state != CALL_DONE);
     if (call->state == CALL_PAUSED) {
         call_send(call);
+    } else if (call->state == CALL_QUEUED && time_left(call) > 0) {
+        env_timer_start(timer, time_left(call));
+        calls_start_queued(&call->m->calls);
     } else {
         call_finish(call, KAFKA_REQUEST_TIMED_OUT);
     }
@@ -215,7 +224,15 @@ static void call_start(struct call *call)
     if (call->user != NULL && call->order > calls->entered_order) {
         calls->entered_order = call->order;
     }
+    work_budget_spend(call->m->env, call->body.size / STEP_BYTES);
     call_send(call);
+}
+
+/* All shards' changes come to this one, so their own budgets do not protect it.
+ */
+static bool waits_for_budget(const struct call *call)
+{
+    return call->body.size > LARGE_BYTES && work_budget_is_spent(call->m->env);
 }
 
 /* The next part of a split change is not queued if a later change has entered,
@@ -224,7 +241,8 @@ static bool must_queue(const struct call *call)
 {
     const struct calls *calls = &call->m->calls;
     return call->user != NULL && call->order > calls->entered_order &&
-           (calls_are_full(calls) || calls->queue != NULL);
+           (calls_are_full(calls) || calls->queue != NULL ||
+            waits_for_budget(call));
 }
 
 static void call_queue(struct call *call)
@@ -236,12 +254,17 @@ static void call_queue(struct call *call)
     }
     DL_APPEND_ELEM(calls->queue, after, call);
     call->state = CALL_QUEUED;
-    env_timer_start(&call->timer, time_left(call));
+    bool is_next = call == calls->queue && !calls_are_full(calls);
+    env_timer_start(&call->timer, is_next ? 0 : time_left(call));
 }
 
 static void calls_start_queued(struct calls *calls)
 {
     while (calls->queue != NULL && !calls_are_full(calls)) {
+        if (waits_for_budget(calls->queue)) {
+            env_timer_start(&calls->queue->timer, 0);
+            return;
+        }
         call_start(calls->queue);
     }
 }

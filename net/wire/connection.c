@@ -31,6 +31,9 @@
 /* From this many missing bytes on, a frame is read straight to its place;
  * below, copying costs less than one more read for the frames behind it. */
 #define DIRECT_MIN ((size_t)16 << 10)
+#define SMALL_PRODUCE_BYTES 4096
+#define PRODUCING_BYTES_MIN ((size_t)8 << 20)
+#define ITERATION_READ_BYTES ((size_t)8 << 20)
 #define TICK_MS 1000
 #define STUCK_MS 10000
 
@@ -64,7 +67,7 @@ static void starve(struct connection *c, enum want want, size_t bytes)
         c->ticket = c->all->tickets++;
         c->want = want;
         c->want_bytes = bytes;
-        c->all->n_short += want != WANT_TURN;
+        c->all->n_short += want == WANT_READ || want == WANT_ANSWER;
         DL_APPEND2(c->all->starved, c, starved_prev, starved_next);
     }
 }
@@ -73,7 +76,7 @@ static void unstarve(struct connection *c)
 {
     if (c->starved) {
         DL_DELETE2(c->all->starved, c, starved_prev, starved_next);
-        c->all->n_short -= c->want != WANT_TURN;
+        c->all->n_short -= c->want == WANT_READ || c->want == WANT_ANSWER;
         c->starved = false;
     }
 }
@@ -134,11 +137,22 @@ static size_t answers_max(const struct connection *c)
     return is_taker(c) ? half : c->out_bytes > 0 ? half / 2 : half - half / 4;
 }
 
+/* A Produce for many partitions needs ten times its size while it is in
+ * progress. Further ones wait, and small ones pass them. */
+static bool has_too_many_batches(const struct connection *c)
+{
+    const struct request *rq = &c->waiting->rq;
+    size_t most = c->all->options.memory_max / 8;
+    return rq->api_key == API_PRODUCE && rq->body_size > SMALL_PRODUCE_BYTES &&
+           c->all->producing >
+               (most > PRODUCING_BYTES_MIN ? most : PRODUCING_BYTES_MIN);
+}
+
 /* Whether there is memory for the next answer. */
 static bool is_answer_room(const struct connection *c)
 {
     const struct connections *all = c->all;
-    if (all->answers >= answers_max(c)) {
+    if (all->answers >= answers_max(c) || has_too_many_batches(c)) {
         return false;
     }
     /* The requests that hold the memory may be waiting for a forwarded one. */
@@ -253,12 +267,14 @@ static bool is_overdrawn(const struct connections *all)
            all->memory > all->options.memory_max + LIMIT_READ_PIECE;
 }
 
-void connections_produce_ended(struct connections *all)
+void connections_produce_ended(struct connections *all, size_t decoded)
 {
-    ASSERT(all->n_producing > 0);
-    bool overdrawn = is_overdrawn(all);
+    ASSERT(all->n_producing > 0 && all->producing >= decoded);
+    bool others_wait =
+        is_overdrawn(all) || all->producing > PRODUCING_BYTES_MIN;
     all->n_producing--;
-    if (overdrawn) {
+    all->producing -= decoded;
+    if (others_wait) {
         wake_soon(all);
     }
 }
@@ -289,6 +305,9 @@ static bool may_take(struct connection *c, size_t size)
 /* Might one that waits get on now? */
 static bool is_worth_waking(const struct connection *c)
 {
+    if (c->want == WANT_READ_TURN) {
+        return true;
+    }
     if (c->want == WANT_READ && (may_hold(c) || is_room(c, c->want_bytes))) {
         return true;
     }
@@ -324,6 +343,7 @@ static void next_turn(struct env_timer *timer)
 {
     struct connections *all = timer->arg;
     all->may_begin_one = true;
+    all->read_bytes = 0;
     wake_soon(all);
 }
 
@@ -522,6 +542,17 @@ static void unmute(struct env_timer *timer)
     connection_turn_soon(c);
 }
 
+/* Hundreds of large frames at once would take the event loop too long. */
+static bool may_read_now(struct connection *c)
+{
+    struct connections *all = c->all;
+    if (all->read_bytes < ITERATION_READ_BYTES) {
+        return true;
+    }
+    starve(c, WANT_READ_TURN, 0);
+    return false;
+}
+
 static struct iovec on_alloc(struct env_stream *stream)
 {
     static const struct iovec not_now = {NULL, 0};
@@ -529,6 +560,9 @@ static struct iovec on_alloc(struct env_stream *stream)
     c->direct = false;
     if (c->doomed || !has_room(c) || is_muted(c)) {
         c->paused = true;
+        return not_now;
+    }
+    if (!may_read_now(c)) {
         return not_now;
     }
     if (c->frame == NULL) {
@@ -567,6 +601,10 @@ static void on_read(struct env_stream *stream, size_t size, enum err status)
     }
     c->active_ms = env_now_ms(c->all->env);
     c->all->numbers->bytes_in += size;
+    c->all->read_bytes += size;
+    if (c->all->read_bytes >= ITERATION_READ_BYTES / 2) {
+        await_next_turn(c->all);
+    }
     if (c->direct) {
         frame_added(c, size);
     } else {

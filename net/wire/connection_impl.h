@@ -21,9 +21,10 @@ enum slot_state {
 
 /* What a connection waits for. */
 enum want {
-    WANT_READ,   /* memory to read to */
-    WANT_ANSWER, /* memory of answers */
-    WANT_TURN,   /* the iteration's work budget is spent */
+    WANT_READ,      /* memory to read to */
+    WANT_ANSWER,    /* memory of answers */
+    WANT_READ_TURN, /* the next iteration, to read more */
+    WANT_TURN,      /* the iteration's work budget is spent */
 };
 
 /* One request from its frame to the end of its answer's writing. */
@@ -156,6 +157,8 @@ struct connections {
     struct connection *holder;  /* may read its frame to the end beyond the
                                  * limit, so that somebody gets on */
     unsigned n_producing;       /* Produce requests with their handler */
+    size_t producing;  /* their decoded bytes, which `memory` includes */
+    size_t read_bytes; /* since next_turn last fired */
     struct gathering gathering;
     /* By index, the shards that its requests have sent tasks to. */
     const struct env *task_envs[BROKER_SHARDS_MAX];
@@ -190,7 +193,7 @@ void connection_maybe_free(struct connection *c);
 bool connection_may_answer(struct connection *c);
 /* So many bytes of an answer were made. */
 void connections_answered(struct connections *all, size_t size);
-void connections_produce_ended(struct connections *all);
+void connections_produce_ended(struct connections *all, size_t decoded);
 void connections_return_answer(struct connections *all, size_t size);
 void connections_return_building(struct connections *all, size_t size);
 /* Whether its response is about as long as the request. */

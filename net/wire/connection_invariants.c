@@ -54,9 +54,12 @@ void connection_check(const struct connection *c)
                                         c->pipeline.time.in_flight == 0));
     ASSERT(c->waiting == NULL || c->waiting->state == SLOT_WAITING);
     /* Nothing would wake it otherwise. */
-    ASSERT(IMPLIES(c->starved && c->want != WANT_READ, c->waiting != NULL));
+    ASSERT(
+        IMPLIES(c->starved && (c->want == WANT_ANSWER || c->want == WANT_TURN),
+                c->waiting != NULL));
     ASSERT(c->all->answers <= c->all->memory);
     ASSERT(c->all->building <= c->all->memory);
+    ASSERT(IMPLIES(c->all->n_producing == 0, c->all->producing == 0));
     ASSERT(c->all->parked <= c->all->memory);
     if (assert_is_thorough()) {
         check_requests(c);

@@ -163,6 +163,8 @@ void slot_charge(struct slot *s, size_t more)
     if (s->parked > 0) {
         s->parked += added;
         all->parked += added;
+    } else if (s->state == SLOT_BEGUN && s->produce.window_bytes > 0) {
+        all->producing += added;
     } else if (s->state == SLOT_BEGUN && !request_is_answered_shortly(&s->rq)) {
         s->building += added;
         all->building += added;
@@ -321,7 +323,7 @@ static void slot_deliver(struct request *rq, struct wire_writer *frame,
     if (s->produce.window_bytes > 0) {
         produce_window_end(&c->produce_window, &s->produce,
                            env_now_ms(c->all->env));
-        connections_produce_ended(c->all);
+        connections_produce_ended(c->all, s->decoded);
     }
     c->pipeline.bytes.in_flight -= s->pipelined_bytes;
     c->pipeline.time.in_flight -= s->pipelined_ns;

@@ -46,6 +46,8 @@
  * it begins in one turn of the loop, and ends in one. */
 #define ROUND_PART 4
 #define ROUND_GROUPS_TURN 1500
+/* A job's beginning takes time on the event loop for each entry. */
+#define ROUND_ENTRIES_MAX 65536
 /* Up to so many files are synced one by one. */
 #define SYNC_EACH_MAX 16
 /* In a larger round, a worker runs a batch of small jobs before it reports to
@@ -1017,7 +1019,7 @@ static void round_take(struct settle_round *round, uint32_t max)
     struct raft_host *host = round->host;
     struct group_list *due = &host->lists[LIST_DUE];
     uint32_t left = 0;
-    uint64_t bytes = 0, to_write = 0, spent = 0;
+    uint64_t bytes = 0, to_write = 0, spent = 0, entries = 0;
     bool waited_for = false;
 
     for (uint32_t i = 0; i < due->n; i++) {
@@ -1025,7 +1027,8 @@ static void round_take(struct settle_round *round, uint32_t max)
         struct settle_item *item = &round->items[round->n];
         enum taken taken;
 
-        if (g->disk != round->disk || round->n == max) {
+        if (g->disk != round->disk || round->n == max ||
+            entries >= ROUND_ENTRIES_MAX) {
             due->groups[left++] = g;
             continue;
         }
@@ -1039,6 +1042,7 @@ static void round_take(struct settle_round *round, uint32_t max)
             continue;
         }
         bytes += flush_pending_bytes(g);
+        entries += g->applied - g->settled;
         to_write += item->job.bytes;
         waited_for = waited_for || item->transferred || g->flush.wanted;
         item_init(round, item, g);

@@ -1,7 +1,11 @@
 #include "raft/host/wal_waiters.h"
 
 #include "base/assert.h"
+#include "base/env/loop/work_budget.h"
 #include "raft/group/group_impl.h"
+
+/* Waiting batches that are appended even if the event loop is busy. */
+#define ROOM_APPENDS_MIN 64
 
 /* ---- waiting for durability ---------------------------------------------- */
 
@@ -80,6 +84,7 @@ void raft_host_room(struct raft_host *host)
     struct wal_waiters *w = &host->waiters;
     struct group_room_wait *wait = w->room_head;
     struct group_room_wait *served = NULL, **served_tail = &served;
+    uint64_t first_reserved = w->n_reserved;
 
     w->room_due = w->heavy_waits = false;
     w->room_head = NULL;
@@ -90,6 +95,11 @@ void raft_host_room(struct raft_host *host)
 
         wait->queued = false;
         wait->room(wait);
+        work_budget_spend(host->env, (size_t)(w->n_reserved - n_reserved));
+        /* The others continue when these appends are durable. */
+        if (w->n_reserved - first_reserved >= ROOM_APPENDS_MIN &&
+            work_budget_is_spent(host->env))
+            w->heavy_waits = true;
         if (w->n_reserved != n_reserved && *tail != NULL) {
             *served_tail = *tail;
             served_tail = w->room_tail;

@@ -1,12 +1,15 @@
 #include "raft/log/wal_buffer.h"
 
 #include "base/assert.h"
+#include "base/env/loop/work_budget.h"
 #include "raft/limits.h"
 #include "raft/log/wal_internal.h"
 
 /* The retry delay after the owner declines to release flushed entries. Also, at
  * most one chunk per interval is scanned for entries to move out. */
 #define EVICT_AGAIN_MS 10
+/* Surplus chunks are evicted in pieces of at least this many Raft groups. */
+#define PAUSE_PINS 32
 /* The interval at which surplus free chunks are released. */
 #define TRIM_MS 1000
 
@@ -44,9 +47,21 @@ static bool chunk_is_flushed(const struct log_chunk *chunk)
     return true;
 }
 
+/* Releasing many small entries takes long, so other work gets a turn. */
+static bool pause_eviction(struct wal *wal)
+{
+    work_budget_spend(wal->env, PAUSE_PINS);
+    if (work_budget_is_spent(wal->env)) {
+        wal->buffer.pauses = true;
+        env_timer_start(&wal->buffer.retry_timer, 1);
+    }
+    return wal->buffer.pauses;
+}
+
 /* Asks the owner to release a flushed chunk's entries. True if it released
  * all. */
-static bool chunk_release_entries(struct wal *wal, struct log_chunk *chunk)
+static bool chunk_release_entries(struct wal *wal, struct log_chunk *chunk,
+                                  bool may_pause)
 {
     struct wal_pins *pins = &chunk->pins;
     for (; pins->done < pins->n; pins->done++) {
@@ -58,13 +73,17 @@ static bool chunk_release_entries(struct wal *wal, struct log_chunk *chunk)
             return false;
         }
         pin->group = NULL;
+        if (may_pause && ++wal->buffer.n_released % PAUSE_PINS == 0 &&
+            pause_eviction(wal)) {
+            return false;
+        }
     }
     return true;
 }
 
 /* Drops the oldest chunk whose entries are all flushed and released. So a Raft
  * group that cannot flush pins only its own chunks. */
-static bool evict_one(struct wal *wal)
+static bool evict_one(struct wal *wal, bool may_pause)
 {
     struct log_chunk *before = NULL;
     if (!wal->buffer.evict_due) {
@@ -73,10 +92,14 @@ static bool evict_one(struct wal *wal)
     wal->buffer.declined = false;
     struct log_chunk *chunk = wal->buffer.chunks->oldest;
     for (; chunk != wal->buffer.chunks->newest; chunk = chunk->next) {
-        if (chunk_is_flushed(chunk) && chunk_release_entries(wal, chunk)) {
+        if (chunk_is_flushed(chunk) &&
+            chunk_release_entries(wal, chunk, may_pause)) {
             wal_tails_evicted(&wal->tails, chunk);
             log_buffer_drop(wal->buffer.chunks, before);
             return true;
+        }
+        if (may_pause && wal->buffer.pauses) {
+            return false;
         }
         before = chunk;
     }
@@ -120,7 +143,7 @@ bool wal_buffer_has_space(struct wal *wal, uint64_t need)
     uint64_t extra = buffer_extra(wal, need);
     while (extra > 0 && wal->buffer.chunks->bytes_count + extra >
                             wal->options.buffer_bytes_max) {
-        if (!evict_one(wal)) {
+        if (!evict_one(wal, false)) {
             wal->buffer.full = true;
             return false;
         }
@@ -132,7 +155,7 @@ bool wal_buffer_is_held(struct wal *wal)
 {
     while (wal->buffer.chunks->bytes_count >
            wal->options.buffer_bytes_max / 2) {
-        if (!evict_one(wal)) {
+        if (wal->buffer.pauses || !evict_one(wal, true)) {
             return wal->buffer.declined;
         }
     }
@@ -186,6 +209,7 @@ static void retry_due(struct env_timer *timer)
 {
     struct wal *wal = timer->arg;
     wal->buffer.evict_due = true;
+    wal->buffer.pauses = false;
     wal_turn_defer(wal);
     wal_room_changed(wal);
 }
@@ -217,9 +241,10 @@ void wal_buffer_turn(struct wal *wal)
         wal_excuse(wal);
     }
     wal_tails_move_old(wal);
-    while (wal->buffer.chunks->bytes_live >
+    while (!wal->buffer.pauses &&
+           wal->buffer.chunks->bytes_live >
                wal->buffer.bytes_low + wal->buffer.chunks->bytes_tails &&
-           evict_one(wal)) {
+           evict_one(wal, true)) {
     }
     prefault_maybe(wal);
 }

@@ -19,6 +19,8 @@ struct wal_buffer {
     bool declined; /* the owner kept flushed entries at the last eviction */
     bool full;     /* a reservation failed for lack of memory */
     struct env_timer retry_timer, trim_timer;
+    bool pauses;         /* surplus chunks stay until retry_timer fires */
+    uint32_t n_released; /* pins of surplus chunks */
     /* The huge page that a worker is prefaulting, or NULL. */
     uint8_t *next_page;
     struct env_work prefault;

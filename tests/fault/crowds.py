@@ -29,7 +29,9 @@ INDEX = re.compile(r"(partition|index|partition_index|partition_id)$")
 VALUES = {"acks": -1, "replica_id": -1, "timestamp": -1, "session_epoch": -1, "resource_type": 2,
           "timeout_ms": 5000, "max_wait_ms": 100, "max_bytes": 1 << 20,
           "partition_max_bytes": 1 << 20, "response_partition_limit": 2000,
-          "session_timeout_ms": 6000, "rebalance_timeout_ms": 1000}
+          "session_timeout_ms": 6000, "rebalance_timeout_ms": 1000,
+          "resource_type_filter": 1, "pattern_type_filter": 1, "resource_pattern_type": 3,
+          "operation": 3, "permission_type": 3, "principal": "User:crowd", "host": "*"}
 # These would leave no topic, or no broker, for the others.
 LAST = "delete_topics", "unregister_broker"
 

@@ -3,6 +3,7 @@
  * many go in pieces, which no later request of the connection passes (walk.h).
  */
 #include "base/assert.h"
+#include "base/env/loop/work_budget.h"
 #include "base/mem.h"
 #include "metadata/registry/registry_topic.h"
 #include "net/api/api.h"
@@ -10,6 +11,7 @@
 #include "net/api/schema_check.h"
 #include "net/api/walk.h"
 #include "net/front.h"
+#include "net/limits.h"
 #include "net/usage/request_usage.h"
 #include "partition/limits.h"
 #include "partition/record/batch.h"
@@ -210,13 +212,41 @@ static void call_finish(struct produce_call *call)
     request_no_response(rq);
 }
 
+static void finish_due(struct env_timer *timer)
+{
+    struct produce_call *call = timer->arg;
+    work_budget_spend(call->rq->env, (size_t)call->n_parts / 4);
+    call_finish(call);
+}
+
+/* Many requests can wait for the same commit. Those with many partitions take
+ * turns, because their responses take long. */
+static void finish_in_turn(struct produce_call *call)
+{
+    struct env *env = call->rq->env;
+    if (call->n_parts <= LIMIT_TINY_STEPS) {
+        call_finish(call);
+        return;
+    }
+    if (call->timer_on) {
+        env_timer_stop(&call->timer);
+    }
+    env_timer_init(env, &call->timer, finish_due, call);
+    call->timer_on = true;
+    if (work_budget_is_spent(env)) {
+        env_timer_start(&call->timer, 0);
+    } else {
+        finish_due(&call->timer);
+    }
+}
+
 static void task_ended(struct shard_task *task)
 {
     struct produce_part *part = task->arg;
     ASSERT(task == &part->cancel || part->done);
     ASSERT(part->call->outstanding > 0);
     if (--part->call->outstanding == 0) {
-        call_finish(part->call);
+        finish_in_turn(part->call);
     }
 }
 

@@ -309,8 +309,8 @@ END_TEST
 /* Commits do not need the slowest disk, so its queue could grow without end. */
 START_TEST(test_overload__a_slightly_slower_follower_keeps_up)
 {
-    const struct load load = {2, 20, 12, 200000, 8, 30000, 40};
-    first_disk_percent = 95;
+    const struct load load = {2, 20, 12, 200000, 8, 30000, 50};
+    first_disk_percent = 93;
     ck_assert_int_ge(overload(&load, ""), 75);
     ck_assert_uint_le(seen.light_ms, 2000);
 }
