@@ -18,7 +18,8 @@
 #include "partition/partition_impl.h"
 #include "raft/host/wal_pacing.h"
 
-/* A batch that has waited this long is not passed by light clients' batches. */
+/* A batch that has waited this long is not passed by a crowd of light clients.
+ */
 #define PASSING_MS 10000
 
 /* A partition in the host's queue for room; outlives it if it must. */
@@ -607,14 +608,15 @@ static void ask_for_room(struct partition *p)
 
 /* A marker passes the clients' batches. It completes work that has begun, and
  * its coordinator sends it again if it waits for long. A light client's batch
- * passes those of heavy ones, unless they have waited for long. To the batches,
- * that is the same as a delay in the network. */
+ * passes those of heavy ones, unless so many do that those starve. To the
+ * batches, that is the same as a delay in the network. */
 static bool passes(const struct partition_produce *req,
                    const struct partition_produce *other)
 {
-    return !other->own &&
-           (req->ends != NULL ||
-            (!other->is_light && other->came_ms + PASSING_MS > req->came_ms));
+    return !other->own && (req->ends != NULL ||
+                           (!other->is_light &&
+                            (other->came_ms + PASSING_MS > req->came_ms ||
+                             !group_wal_is_crowded(req->partition->group))));
 }
 
 static struct partition_link *place_in_queue(

@@ -632,6 +632,11 @@ uint32_t env_stream_resent(const struct env_stream *stream)
     return stream->impl->resent == NULL ? 0 : stream->impl->resent(stream);
 }
 
+uint64_t env_stream_unread(const struct env_stream *stream)
+{
+    return stream->impl->unread == NULL ? 0 : stream->impl->unread(stream);
+}
+
 void env_stream_write(struct env_stream *stream, struct env_write *req,
                       const struct iovec *iov, int n_iov)
 {

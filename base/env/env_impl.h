@@ -101,6 +101,7 @@ struct env_stream_impl {
     void (*resume)(struct env_stream *stream);
     size_t (*unsent)(const struct env_stream *stream);
     uint32_t (*resent)(const struct env_stream *stream); /* may be NULL */
+    uint64_t (*unread)(const struct env_stream *stream); /* may be NULL */
     void (*write)(struct env_stream *stream, struct env_write *req,
                   const struct iovec *iov, int n_iov);
     void (*close)(struct env_stream *stream);

@@ -1,4 +1,4 @@
-/* A stream's remote address and TCP retransmission count. */
+/* A stream's remote address, and what TCP knows about it. */
 #ifndef BASE_ENV_ENV_PEER_H
 #define BASE_ENV_ENV_PEER_H
 
@@ -11,5 +11,9 @@ struct env_stream;
 void env_stream_set_peer(struct env_stream *stream, const char *address);
 /* The packets that TCP has retransmitted so far; 0 if that is not known. */
 uint32_t env_stream_resent(const struct env_stream *stream);
+/* The bytes that the peer has sent and that were not read yet; 0 if that is not
+ * known. Behind a full socket, it includes a guess for the peer's own buffer.
+ */
+uint64_t env_stream_unread(const struct env_stream *stream);
 
 #endif

@@ -10,6 +10,7 @@
 #include <netinet/tcp.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <unistd.h>
 #include <utlist.h>
 
@@ -464,6 +465,21 @@ static uint32_t uv_stream_resent(const struct env_stream *base)
     return known ? info.tcpi_total_retrans : 0;
 }
 
+static uint64_t uv_stream_unread(const struct env_stream *base)
+{
+    const uint64_t send_buffer_max = 4 << 20; /* Linux's default */
+    const struct tcp_stream *s = (const struct tcp_stream *)base;
+    int unread = 0, capacity = 0;
+    socklen_t size = sizeof capacity;
+    uv_os_fd_t fd;
+    if (uv_fileno((const uv_handle_t *)&s->tcp, &fd) != 0 ||
+        ioctl(fd, FIONREAD, &unread) != 0 ||
+        getsockopt(fd, SOL_SOCKET, SO_RCVBUF, &capacity, &size) != 0) {
+        return 0;
+    }
+    return (uint64_t)unread + (unread > capacity / 3 ? send_buffer_max : 0);
+}
+
 static void uv_stream_write(struct env_stream *base, struct env_write *req,
                             const struct iovec *iov, int n_iov)
 {
@@ -591,6 +607,7 @@ static const struct env_stream_impl tcp_impl = {
     .resume = uv_stream_resume,
     .unsent = uv_stream_unsent,
     .resent = uv_stream_resent,
+    .unread = uv_stream_unread,
     .write = uv_stream_write,
     .close = uv_stream_close,
     .move = uv_stream_move,

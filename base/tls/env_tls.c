@@ -352,6 +352,11 @@ static size_t tls_unsent(const struct env_stream *stream)
     return s->plain_bytes + env_stream_unsent(s->inner);
 }
 
+static uint64_t tls_unread(const struct env_stream *stream)
+{
+    return env_stream_unread(((const struct tls_stream *)stream)->inner);
+}
+
 static uint32_t tls_resent(const struct env_stream *stream)
 {
     return env_stream_resent(((const struct tls_stream *)stream)->inner);
@@ -783,6 +788,7 @@ static const struct env_stream_impl tls_impl = {
     .resume = tls_resume,
     .unsent = tls_unsent,
     .resent = tls_resent,
+    .unread = tls_unread,
     .write = tls_write,
     .close = tls_close,
     .move = tls_move,

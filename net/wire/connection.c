@@ -36,6 +36,7 @@
 #define ITERATION_READ_BYTES ((size_t)8 << 20)
 #define TICK_MS 1000
 #define STUCK_MS 10000
+#define CROWDED_PART 100
 
 /* ---- memory ------------------------------------------------------------- */
 static void wake_soon(struct connections *all)
@@ -601,6 +602,7 @@ static void on_read(struct env_stream *stream, size_t size, enum err status)
     }
     c->active_ms = env_now_ms(c->all->env);
     c->all->numbers->bytes_in += size;
+    c->position += size;
     c->all->read_bytes += size;
     if (c->all->read_bytes >= ITERATION_READ_BYTES / 2) {
         await_next_turn(c->all);
@@ -770,6 +772,7 @@ void connection_maybe_free(struct connection *c)
         all->options.route_free(c->client.route);
     }
     mem_free(c->inner.listener);
+    mem_free(c->input_age);
     if (c->client.sasl != NULL) {
         sasl_free(c->client.sasl);
         mem_free(c->client.sasl);
@@ -1020,6 +1023,20 @@ static bool is_stuck(struct connection *c, uint64_t now)
            (c->frame != NULL && !c->paused && !c->starved && !c->muted);
 }
 
+static void note_unread_input(struct connection *c, uint64_t now)
+{
+    if (c->stream != NULL && (c->paused || c->starved) && !c->muted) {
+        if (c->input_age == NULL) {
+            c->input_age = mem_zalloc(sizeof *c->input_age);
+        }
+        input_age_note(c->input_age, c->position + env_stream_unread(c->stream),
+                       now);
+    } else if (c->input_age != NULL && c->n_slots == 0 && c->frame == NULL) {
+        mem_free(c->input_age);
+        c->input_age = NULL;
+    }
+}
+
 /* A bit for each shard that this one's requests have used, and that is stuck.
  */
 static uint64_t stuck_shards(const struct connections *all)
@@ -1048,7 +1065,9 @@ static void tick(struct env_timer *timer)
     struct connections *all = timer->arg;
     uint64_t now = env_now_ms(all->env);
     struct connection *c, *tmp;
-    bool crowded = env_is_crowded(all->env);
+    /* A few at a time, because their clients will connect again. */
+    unsigned to_close =
+        env_is_crowded(all->env) ? 1 + all->n / CROWDED_PART : 0;
     /* Without connections other shards may not even be open. */
     bool wanted =
         all->list != NULL &&
@@ -1062,6 +1081,7 @@ static void tick(struct env_timer *timer)
             continue;
         }
         all->numbers->stuck += is_stuck(c, now);
+        note_unread_input(c, now);
         /* Only a response that is being written can keep others paused. */
         bool may_block = all->gathering.paused != NULL && c->writing;
         if (has_stalled(c, now)) {
@@ -1081,9 +1101,15 @@ static void tick(struct env_timer *timer)
                 c, NULL,
                 "a request waits for a shard whose event loop is stuck");
             connection_end(c);
-        } else if (is_idle(c, now, crowded) || is_late_to_log_in(c, now) ||
+        } else if (is_idle(c, now, false) || is_late_to_log_in(c, now) ||
                    admission_is_overdue(c->place, now - c->client.opened_ms)) {
             connection_end(c);
+        } else if (to_close > 0 && is_idle(c, now, true)) {
+            connection_complain(c, NULL,
+                                "the client is idle, and the broker has no "
+                                "space for new connections");
+            connection_end(c);
+            to_close--;
         }
     }
     gathering_tick(all);

@@ -8,6 +8,7 @@
 #include "net/quota/throttle.h"
 #include "net/wire/connection.h"
 #include "net/wire/inner.h"
+#include "net/wire/input_age.h"
 #include "net/wire/produce_window.h"
 #include "net/wire/stats.h"
 
@@ -37,12 +38,13 @@ struct slot {
     bool hurried;         /* a Fetch that must not wait */
     uint64_t task_shards; /* a bit for each shard that it has sent a task to */
     uint8_t *frame;
-    size_t charged;   /* bytes counted for it, */
-    size_t decoded;   /* of them, what its handler took until now */
-    size_t parked;    /* and what counts among connections.parked, */
-    size_t building;  /* connections.building */
-    size_t answer;    /* and connections.answers */
-    uint64_t read_ns; /* when it was there */
+    size_t charged;    /* bytes counted for it, */
+    size_t decoded;    /* of them, what its handler took until now */
+    size_t parked;     /* and what counts among connections.parked, */
+    size_t building;   /* connections.building */
+    size_t answer;     /* and connections.answers */
+    uint64_t read_ns;  /* when it was there */
+    uint64_t position; /* the connection's `position` by then */
     uint64_t begun_ms, answered_ms;
     uint64_t pipelined_bytes, pipelined_ns; /* its part of c->pipeline */
     struct produce_ticket produce;          /* of a Produce that has begun */
@@ -117,10 +119,12 @@ struct connection {
     uint64_t ticket; /* its number among those that waited */
     enum want want;  /* what it waits for */
     size_t want_bytes;
-    bool doomed;  /* nothing more is read */
-    bool no_more; /* nothing more is begun */
-    bool ended;   /* the stream is being closed */
-    bool ending;  /* ... right now */
+    uint64_t position;           /* bytes read so far */
+    struct input_age *input_age; /* NULL unless a producer is held back */
+    bool doomed;                 /* nothing more is read */
+    bool no_more;                /* nothing more is begun */
+    bool ended;                  /* the stream is being closed */
+    bool ending;                 /* ... right now */
     bool stream_gone;
     bool has_share_fetch; /* it may own share sessions */
 };

@@ -90,6 +90,7 @@ void connection_add_request(struct connection *c, uint8_t *frame, size_t size,
     s->frame = frame;
     s->charged += charged;
     s->read_ns = env_now_ns(c->all->env);
+    s->position = c->position;
     if (c->client.sasl != NULL && sasl_is_raw(c->client.sasl)) {
         s->rq.raw = true;
         s->rq.api_key = API_SASL_AUTHENTICATE;
@@ -203,6 +204,9 @@ static void produce_begun(struct slot *s)
     s->produce =
         produce_window_begin(&c->produce_window, s->charged, s->begun_ms);
     s->rq.is_light = s->produce.is_light;
+    if (c->input_age != NULL) {
+        s->rq.age_ms = input_age_ms(c->input_age, s->position, s->begun_ms);
+    }
 }
 
 static bool may_begin(const struct connection *c, const struct slot *s)

@@ -88,7 +88,8 @@ struct request {
     /* It would wait for other clients, and such requests hold too much memory:
      * its handler refuses it. */
     bool must_not_wait;
-    bool is_light; /* a Produce of a client that sends little */
+    bool is_light;   /* a Produce of a client that sends little */
+    uint64_t age_ms; /* of a Produce: its least wait in the sockets' buffers */
     /* Set before it answers: the connection is closed once that is taken,
      * because of this (static). */
     const char *closes;

@@ -13,6 +13,8 @@
 /* Relogging for quiet Raft groups adds at most this part to the WAL's writes,
  * unless files are scarce. */
 #define QUIET_PART 32
+/* More would take the event loop too long. Those Raft groups are flushed. */
+#define QUIET_BYTES_MAX ((uint64_t)8 << 20)
 /* Entries that still hold the oldest file when they were asked for so often
  * will not settle before there is room: they do not commit, since no other
  * broker has room for them, for the same reason. */
@@ -200,6 +202,7 @@ bool wal_relog_quiet_groups(struct wal *wal, bool scarce)
         used += wal_files_used_at(&wal->files, k)->bytes;
     }
     bool is_cheap = (scarce || bytes <= used / QUIET_PART) &&
+                    bytes <= QUIET_BYTES_MAX &&
                     bytes <= wal_file_current(wal)->bytes / 2 &&
                     wal_file_end(wal) + wal_record_bytes(wal, bytes, 0) <=
                         wal_file_limit(wal_file_current(wal));

@@ -791,6 +791,12 @@ static size_t sim_stream_unsent(const struct env_stream *base)
     return s->conn == NULL ? 0 : s->conn->ends[s->side].out.unread;
 }
 
+static uint64_t sim_stream_unread(const struct env_stream *base)
+{
+    const struct sim_stream *s = (const struct sim_stream *)base;
+    return s->conn == NULL ? 0 : s->conn->ends[1 - s->side].out.unread;
+}
+
 static uint32_t sim_stream_resent(const struct env_stream *base)
 {
     const struct sim_stream *s = (const struct sim_stream *)base;
@@ -987,6 +993,7 @@ static const struct env_stream_impl net_impl = {
     .resume = sim_stream_resume,
     .unsent = sim_stream_unsent,
     .resent = sim_stream_resent,
+    .unread = sim_stream_unread,
     .write = sim_stream_write,
     .close = sim_stream_close,
     .move = sim_stream_move,

@@ -17,6 +17,8 @@
 #include "partition/record/batch.h"
 #include "schema/produce.h"
 
+#define AGE_FREE_MS 5000
+
 struct produce_call;
 
 struct produce_part {
@@ -296,7 +298,8 @@ static void part_time_out(struct produce_part *part)
 {
     struct partition_produce *produce = &part->produce;
     bool is_appended = partition_produce_is_appended(produce);
-    if ((is_appended && produce->keeps && !part->had_more_time) ||
+    bool has_queued = produce->keeps || part->call->rq->age_ms > AGE_FREE_MS;
+    if ((is_appended && has_queued && !part->had_more_time) ||
         !partition_produce_cancel(produce)) {
         part->had_more_time = true;
         return;
@@ -527,6 +530,16 @@ static int call_step(struct api_walk *walk)
                */
 }
 
+/* The client's own timeout has run since it sent the request. If that expires,
+ * it sends again what the broker has yet to append, which duplicates records.
+ * Clients without idempotence wait longer than the timeout in the request. */
+static uint64_t time_left_ms(const struct produce_call *call)
+{
+    uint64_t ms = api_timeout_ms(call->in.timeout_ms), age = call->rq->age_ms;
+    uint64_t used = age > AGE_FREE_MS ? age - AGE_FREE_MS : 0;
+    return ms > used ? ms - used : 0;
+}
+
 /* Not before all parts are under way: the time-out gives up all of them. */
 static void call_begun(struct api_walk *walk)
 {
@@ -554,8 +567,7 @@ void api_produce(struct request *rq)
     produce_response_init(&call->out);
     call_prepare(call);
     call->outstanding = 1; /* until all parts are under way */
-    call->deadline_ms =
-        env_now_ms(rq->shard->env) + api_timeout_ms(call->in.timeout_ms);
+    call->deadline_ms = env_now_ms(rq->shard->env) + time_left_ms(call);
     rq->handler_data = call;
     api_walk_begin(&call->walk, rq, call_step, call_begun);
 }

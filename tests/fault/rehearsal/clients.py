@@ -112,19 +112,22 @@ def groups(settings, count):
     """Each quiet group commits an offset now and then."""
     admin = AdminClient(settings)
 
-    def commit_for(group, offset):
+    def commit_for(group, offset, attempts):
+        # After NOT_COORDINATOR, librdkafka's admin client keeps its cached coordinator for 15 s.
+        client = AdminClient(settings) if next(attempts) else admin
         request = ConsumerGroupTopicPartitions(group, [TopicPartition("quiet-0", 0, offset)])
         # After a coordinator has moved, librdkafka may not send the request until some other
         # connection changes. It is then repeated, and all attempts count as waiting.
         while True:
-            result = admin.alter_consumer_group_offsets([request])[group]
+            result = client.alter_consumer_group_offsets([request])[group]
             with contextlib.suppress(TimeoutError):
                 return result.result(UNSENT_S).topic_partitions
 
     def run(first):
         for offset in itertools.count():
             for group in range(first, count, COMMITTERS):
-                commit("group-commit", functools.partial(commit_for, f"quiet-{group}", offset))
+                commit("group-commit",
+                       functools.partial(commit_for, f"quiet-{group}", offset, itertools.count()))
                 time.sleep(COMMIT_S * COMMITTERS / count)
 
     for first in range(COMMITTERS):

@@ -122,11 +122,18 @@ class Clients:
                 self.reconnects[process.pid].append(delays.pop(broker))
 
     def reconnect_ms(self, operation):
-        """The part of an operation that its client spent in a delay that ended during it."""
-        ended = operation.began + operation.ms
-        return max((until_ms - max(since, operation.began)
-                    for since, until_ms in self.reconnects[operation.client]
-                    if operation.began < until_ms <= ended), default=0)
+        """The part of an operation that its client spent in delays that ended during it.
+
+        A consumed record's time begins at its producer, so that one's delays count too.
+        """
+        ended, delays = operation.began + operation.ms, self.reconnects[operation.client]
+        if operation.kind == "consume":
+            delays = delays + self.reconnects[self.processes[0].pid]
+        total, counted = 0, operation.began
+        for since, until_ms in sorted(delays):
+            if counted < until_ms <= ended:
+                total, counted = total + until_ms - max(since, counted), until_ms
+        return total
 
     def collect(self, process):
         for line in process.stdout:

@@ -47,10 +47,11 @@ static struct unit_broker units[BROKERS];
 static int leaders[PARTITIONS];
 static struct iovec frames[2][PARTITIONS]; /* heavy and light */
 static bool is_over;
+static size_t socket_bytes = 256 << 10;
 static unsigned first_disk_percent = 100; /* of the others' rate */
 static struct {
     uint64_t acknowledged, heavy_bytes, timed_out, other_errors, unanswered;
-    uint64_t light_ms; /* the longest wait */
+    uint64_t light_ms, any_ms; /* the longest waits */
     int transfers, warnings;
 } seen;
 
@@ -121,6 +122,7 @@ static void count_response(struct producer *p, const uint8_t *body, size_t size)
     uint64_t ms =
         env_now_ms(p->env) - p->sent_ms[p->answered++ % IN_FLIGHT_MAX];
     seen.light_ms = p->is_light && ms > seen.light_ms ? ms : seen.light_ms;
+    seen.any_ms = ms > seen.any_ms ? ms : seen.any_ms;
     seen.unanswered--;
     seen.acknowledged += error == KAFKA_NONE;
     seen.timed_out += error == KAFKA_REQUEST_TIMED_OUT;
@@ -200,6 +202,7 @@ static void begin(const struct load *load, const char *settings)
     sim = sim_new(1);
     sim_set_verbose(sim, getenv("SIM_VERBOSE") != NULL);
     assert_set_thorough(false);
+    sim_net_window(sim, socket_bytes);
     arena_init(&arena, 0);
     for (int i = 0; i < BROKERS; i++) {
         units[i] = (struct unit_broker){
@@ -294,6 +297,18 @@ START_TEST(test_overload__a_batch_that_times_out_is_not_written)
 }
 END_TEST
 
+/* The sockets hold a minute of each connection's requests. librdkafka gives up
+ * after twice the timeout, and its retry could be a duplicate. */
+START_TEST(test_overload__the_wait_in_the_sockets_counts_for_the_timeout)
+{
+    const struct load load = {1, 4, 20, 500000, 8, 15000, 40};
+    socket_bytes = 8 << 20;
+    ck_assert_int_ge(overload(&load, ""), 65);
+    ck_assert_uint_lt(seen.any_ms, 2 * (unsigned)load.timeout_ms);
+    ck_assert_uint_le(seen.light_ms, 3000); /* a heavy batch takes 125 ms */
+}
+END_TEST
+
 /* Small batches are written twice, and all followers run out of space. */
 START_TEST(test_overload__full_followers_cause_no_election)
 {
@@ -333,6 +348,8 @@ int main(void)
     tcase_add_test(c, test_overload__a_batch_that_times_out_is_not_written);
     tcase_add_loop_test(c, test_overload__full_followers_cause_no_election, 0,
                         3);
+    tcase_add_test(
+        c, test_overload__the_wait_in_the_sockets_counts_for_the_timeout);
     tcase_add_test(c, test_overload__a_slightly_slower_follower_keeps_up);
     tcase_add_test(c, test_overload__scarce_memory_closes_no_connection);
     suite_add_tcase(suite, c);
