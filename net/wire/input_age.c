@@ -15,10 +15,9 @@ void input_age_note(struct input_age *age, uint64_t position, uint64_t now_ms)
          now_ms < age->marks[age->n - 1].ms + INPUT_AGE_MARK_MS)) {
         return;
     }
-    if (age->n == INPUT_AGE_MARKS) {
-        drop_oldest(age);
+    if (age->n < INPUT_AGE_MARKS) {
+        age->marks[age->n++] = (struct input_mark){position, now_ms};
     }
-    age->marks[age->n++] = (struct input_mark){position, now_ms};
 }
 
 uint64_t input_age_ms(struct input_age *age, uint64_t position, uint64_t now_ms)

@@ -5,7 +5,7 @@
 
 #include <stdint.h>
 
-#define INPUT_AGE_MARKS 12
+#define INPUT_AGE_MARKS 16
 #define INPUT_AGE_MARK_MS 3000
 
 /* All zero is a new one. Positions count the stream's bytes. */
