@@ -409,8 +409,19 @@ static void read_record(struct reading *r, const struct batch_header *h,
 
 static int storage_errors; /* answers that damage was found */
 
+/* Whether retention may delete what is being read, and whether it has. */
+static bool may_be_overtaken, was_overtaken;
+
 static void read_batches(struct reading *r)
 {
+    if (r->req.error == KAFKA_OFFSET_OUT_OF_RANGE && may_be_overtaken) {
+        ck_assert_int_lt(r->next, partition_log_start(r->node->p).v);
+        partition_fetch_release(&r->req);
+        was_overtaken = true;
+        r->waiting = false;
+        r->next = INT64_MAX;
+        return;
+    }
     if (r->req.error == KAFKA_KAFKA_STORAGE_ERROR) {
         storage_errors++;
         partition_fetch_release(&r->req);
@@ -515,14 +526,22 @@ static bool all_equal(void *arg)
 static void check_replicas(void)
 {
     ck_assert(sim_run_while_not(sim, all_equal, NULL, 120 * SIM_S));
-    int64_t from = 0;
-    for (int i = 0; i < N; i++) {
-        int64_t start = partition_log_start(nodes[i].p).v;
-        from = start > from ? start : from;
-    }
-    uint64_t digest = read_replica(&nodes[0], from);
+    uint64_t digests[N];
+    may_be_overtaken = config.retention_bytes > 0;
+    do {
+        int64_t from = 0;
+        was_overtaken = false;
+        for (int i = 0; i < N; i++) {
+            int64_t start = partition_log_start(nodes[i].p).v;
+            from = start > from ? start : from;
+        }
+        for (int i = 0; i < N; i++) {
+            digests[i] = read_replica(&nodes[i], from);
+        }
+    } while (was_overtaken);
+    may_be_overtaken = false;
     for (int i = 1; i < N; i++) {
-        ck_assert_uint_eq(read_replica(&nodes[i], from), digest);
+        ck_assert_uint_eq(digests[i], digests[0]);
     }
 }
 
