@@ -7,7 +7,9 @@
 /* A follower that was at the end so lately is waited for: entries it needs stay
  * in memory, though producers have to wait. */
 #define HOLD_MS 3000
+/* Heavy producers on a busy disk wait for a follower that is this late. */
 #define LATE_MS 400
+#define LATE_MS_MAX 6000
 
 /* A state transfer would cost a saturated disk more than the wait costs now. */
 static bool is_held_for_free(const struct group *g,
@@ -49,7 +51,7 @@ bool group_has_late_follower(const struct group *g)
         uint64_t ms = group_now(g) - in_sync_caught_up_ms(&peer->in_sync);
 
         if (peer->match < g->raft.commit_index && ms > LATE_MS &&
-            ms < HOLD_MS && in_sync_is(g, peer) &&
+            ms < LATE_MS_MAX && in_sync_is(g, peer) &&
             !group_can_spare(g, peer->node))
             return true;
     }

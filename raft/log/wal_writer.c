@@ -388,6 +388,7 @@ static void write_complete(struct wal *wal)
         .receipt_ns = wal_receipts_write_ns(&wal->receipts),
         .logged_ns = w->work_logged_ns};
     wal_bypass_observe(&wal->bypass, &sample);
+    wal_fill_note_write(wal, ns, sample.bytes);
     io_note_commit(wal->options.io, w->work_ended_ns, ns, sample.bytes);
 }
 

@@ -14,8 +14,11 @@
 #define FILL_PAUSE_MS 10
 /* The piece size when the WAL is waiting for the file. */
 #define FILL_PIECE_WANTED ((uint64_t)1 << 20)
-/* If a piece takes longer, the disk has no bandwidth to spare for zeros. */
+/* If a piece takes longer, the disk has no bandwidth to spare for zeros. The
+ * same goes for a while if WAL writes of that size keep taking longer. */
 #define FILL_SLOW_MS 100
+#define SATURATED_WRITES 4
+#define SATURATED_MS 10000
 /* A new WAL gets its second file after this time, or after this many bytes. */
 #define FILL_AFTER_MS 1000
 #define FILL_AFTER_BYTES ((uint64_t)256 << 10)
@@ -246,6 +249,40 @@ static void report_size(const struct wal *wal)
 }
 
 /* ---- pacing -------------------------------------------------------------- */
+void wal_fill_note_write(struct wal *wal, uint64_t ns, uint64_t bytes)
+{
+    struct wal_zero_fill *z = &wal->zero_fill;
+    if (bytes < FILL_PIECE) {
+        return;
+    }
+    z->slow_writes = ns / 1000000 > FILL_SLOW_MS ? z->slow_writes + 1 : 0;
+    if (z->slow_writes >= SATURATED_WRITES) {
+        z->saturated_until_ms = env_now_ms(wal->env) + SATURATED_MS;
+    }
+}
+
+static bool is_saturated(const struct wal *wal)
+{
+    return env_now_ms(wal->env) < wal->zero_fill.saturated_until_ms;
+}
+
+static uint64_t allocated_size(const struct wal *wal)
+{
+    return file_size_for(wal, GROWTH * file_size_for(wal, 0));
+}
+
+/* A saturated disk takes seconds to add a file, so the WAL begins one early. */
+static bool lacks_spare_space(const struct wal *wal)
+{
+    uint64_t limit = wal_file_current(wal)->bytes;
+    uint64_t spare = limit - wal_min(limit, wal_files_offset(&wal->files));
+    for (uint32_t k = 0; k < wal_files_count(&wal->files); k++) {
+        const struct wal_file *file = wal_files_at(&wal->files, k);
+        spare += file->state == WAL_FILE_FREE ? file->bytes : 0;
+    }
+    return is_saturated(wal) && spare < allocated_size(wal) / 4 * 3;
+}
+
 /* Whether the WAL is about to need the file. */
 static bool is_wanted(const struct wal *wal)
 {
@@ -278,11 +315,12 @@ static bool rest_does_not_fit(const struct wal *wal, uint64_t rest)
 static bool choose_allocation(struct wal *wal)
 {
     struct wal_fill *fill = wal->zero_fill.job;
-    if (!fill->was_slow || !(is_wanted(wal) || is_behind(wal)) ||
+    bool is_late = fill->was_slow && (is_wanted(wal) || is_behind(wal));
+    if (!(is_late || is_saturated(wal)) ||
         !disk_space_has_twice(wal->options.space, fill->bytes - fill->at)) {
         return false;
     }
-    uint64_t bytes = file_size_for(wal, GROWTH * file_size_for(wal, 0));
+    uint64_t bytes = allocated_size(wal);
     if (bytes > fill->bytes &&
         wal_file_bytes(wal) + bytes - fill->from <= wal->options.bytes_max &&
         disk_space_for_log(wal->options.space, bytes - fill->bytes)) {
@@ -429,7 +467,8 @@ static struct wal_file *fill_extends(const struct wal *wal)
     bool soon =
         wal_files_free(wal) == 1 &&
         wal_files_offset(&wal->files) > wal_file_current(wal)->bytes / 2;
-    if (asked == 0 && (soon || wal->zero_fill.pause == WAL_FILL_COOLDOWN)) {
+    if (asked == 0 && (soon || is_saturated(wal) ||
+                       wal->zero_fill.pause == WAL_FILL_COOLDOWN)) {
         return NULL;
     }
     for (uint32_t k = 0; k < wal_files_count(&wal->files); k++) {
@@ -507,7 +546,8 @@ void wal_fill_maybe(struct wal *wal)
         return;
     }
     struct wal_file *extends = fill_extends(wal);
-    if (extends != NULL || (wal_fill_possible(wal) && fill_needed(wal))) {
+    if (extends != NULL || (wal_fill_possible(wal) &&
+                            (fill_needed(wal) || lacks_spare_space(wal)))) {
         fill_begin(wal, extends);
     }
 }

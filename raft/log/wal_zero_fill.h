@@ -35,7 +35,9 @@ struct wal_zero_fill {
     bool due;               /* the delay after opening the WAL has passed */
     uint64_t load_bytes;    /* the file size that the load has earned */
     uint64_t file_begun_ms; /* of the current file */
-    bool ran_full;          /* the previous file was left because it was full */
+    uint64_t saturated_until_ms;
+    unsigned slow_writes; /* large ones, in a row */
+    bool ran_full;        /* the previous file was left because it was full */
     /* A full device was logged since the last successful fill. */
     bool no_space_logged;
     struct env_timer timer;
@@ -46,6 +48,8 @@ void wal_fill_init(struct wal *wal);
 enum err wal_file_make_first(struct wal *wal);
 /* Schedules the second file to be filled. Call once the WAL is open. */
 void wal_fill_start(struct wal *wal);
+/* A write of the WAL has ended. */
+void wal_fill_note_write(struct wal *wal, uint64_t ns, uint64_t bytes);
 /* Starts filling a file if the WAL will need another, or speeds up the fill in
  * progress. */
 void wal_fill_maybe(struct wal *wal);

@@ -347,7 +347,7 @@ START_TEST(test_fitness__a_disk_that_keeps_up_with_overloaded_peers_is_busy)
     ck_assert_str_eq(judge(1), "D..");
     reports[1].load.is_overloaded = true;
     ck_assert_str_eq(judge(1), "...");
-    reports[0].load.disk_kib_per_s = 20000;
+    reports[0].load.disk_kib_per_s = 15000;
     ck_assert_str_eq(judge(1), "D..");
 }
 END_TEST
