@@ -138,9 +138,11 @@ uint64_t wal_record_bytes(const struct wal *wal, uint64_t bytes,
     return wal_align(frames, WAL_BLOCK) + flushes * 2 * WAL_BLOCK;
 }
 
-bool wal_buffer_has_space(struct wal *wal, uint64_t need)
+bool wal_buffer_has_space(struct wal *wal, uint64_t need, bool is_small)
 {
-    uint64_t extra = buffer_extra(wal, need);
+    uint64_t chunk = wal->buffer.chunks->chunk_bytes;
+    bool keeps = !is_small && wal->options.buffer_bytes_max >= 16 * chunk;
+    uint64_t extra = buffer_extra(wal, need) + (keeps ? chunk : 0);
     while (extra > 0 && wal->buffer.chunks->bytes_count + extra >
                             wal->options.buffer_bytes_max) {
         if (!evict_one(wal, false)) {

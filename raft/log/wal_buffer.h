@@ -52,8 +52,9 @@ void wal_buffer_init(struct wal *wal);
 /* Free bytes in the newest chunk. */
 uint32_t wal_buffer_rest(const struct wal *wal);
 /* Evicts chunks until `need` more bytes fit. Returns false if that fails;
- * wal_buffer_turn then tries to free more memory. */
-bool wal_buffer_has_space(struct wal *wal, uint64_t need);
+ * wal_buffer_turn then tries to free more memory. The last chunk of a large
+ * buffer is kept for small entries. */
+bool wal_buffer_has_space(struct wal *wal, uint64_t need, bool is_small);
 /* Whether the buffer stays over half full because the owner keeps
  * flushed entries. */
 bool wal_buffer_is_held(struct wal *wal);

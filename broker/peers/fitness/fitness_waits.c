@@ -226,8 +226,12 @@ void wait_judge_tick(struct wait_judge *j, const struct fitness_cluster *c,
     struct fitness_measures own = all[c->self];
     struct fitness_subject subject = {&own, all, fitness_peers_of(c, c->self)};
     measure_waits(m, &in->requests.broker, own.of);
-    own.of[MEASURE_DISK_KIB] =
-        m->cause != WAIT_EVENT_LOOP ? in->disk_kib_per_s : 0;
+    /* A saturated disk ends its writes too rarely for the short period. */
+    uint32_t disk_kib =
+        own.of[MEASURE_OVERLOADED] && m->cause == WAIT_WAL_WRITE
+            ? larger(own.of[MEASURE_DISK_KIB], in->disk_kib_per_s)
+            : in->disk_kib_per_s;
+    own.of[MEASURE_DISK_KIB] = m->cause != WAIT_EVENT_LOOP ? disk_kib : 0;
     own.of[MEASURE_DISK_WRITES] =
         m->cause != WAIT_EVENT_LOOP ? in->disk_writes_per_s : 0;
     /* A full link also carries copies, and entries that are sent again. */
