@@ -528,6 +528,11 @@ static void judge(struct fitness_monitor *m, struct fitness *out)
                             ? DEVICE_METER_TICKS
                             : m->overload_ticks - (m->overload_ticks > 0);
     own->load.is_overloaded = m->overload_ticks > 0;
+    for (unsigned i = 0; i < m->broker->options.n_shards; i++) {
+        if (own->load.disk_kib_per_s >= BUSY_DISK_KIB) {
+            disk_meter_note_load(&m->disks[i]);
+        }
+    }
     add_findings(m, own);
     judge_waits(m, &waits, own);
     gather(m, FINDINGS_MS, &cluster);

@@ -2,6 +2,7 @@
 #include "raft/group/group_impl.h"
 
 #include "base/assert.h"
+#include "raft/log/wal_reserve.h"
 #include "base/env/disk_space.h"
 #include "raft/host/host_store.h"
 #include "raft/group/rest.h"
@@ -70,10 +71,12 @@ uint32_t raft_host_entry_max(const struct raft_host *host, unsigned level)
 /* Entries kept for a slow follower must leave space for the partitions that the
  * follower leads, or the two brokers would wait for each other. If a broker is
  * demoted, it is the likely slow follower, and it leads nothing. */
-static bool leaves_headroom(const struct raft_host *host)
+static bool leaves_headroom(const struct raft_host *host, uint64_t size)
 {
     return host->wal == NULL || raft_host_has_demoted(host) ||
-           wal_has_headroom(host->wal);
+           wal_has_headroom(host->wal) ||
+           (size <= WAL_SMALL_ENTRY_BYTES &&
+            !wal_buffer_is_nearly_full(host->wal));
 }
 
 static enum err propose_allowed(struct group *g, enum entry_type type,
@@ -99,7 +102,7 @@ static enum err propose_allowed(struct group *g, enum entry_type type,
     if (is_records(g, type) &&
         (settle_is_late(g) || !uncommitted_allowed(g, size)))
         return ERR_BUSY;
-    if (is_records(g, type) && !leaves_headroom(g->host))
+    if (is_records(g, type) && !leaves_headroom(g->host, size))
         return ERR_BUSY;
     return wal_waiters_reserve(g, size, 1) ? ERR_OK : ERR_BUSY;
 }

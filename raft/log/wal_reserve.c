@@ -4,9 +4,6 @@
 #include "raft/limits.h"
 #include "raft/log/wal_internal.h"
 
-/* Light producers, coordinators and the metadata mostly append less. */
-#define SMALL_BYTES 2048
-
 /* The part of a file that is reserved for terms, votes and no-ops. */
 static uint64_t reserve_of(uint64_t file_bytes)
 {
@@ -39,7 +36,7 @@ bool wal_reserve(struct wal *wal, uint64_t bytes, uint32_t records)
     }
     uint64_t need = wal_record_bytes(wal, wal->reserved.bytes + bytes,
                                      wal->reserved.records + records);
-    if (!wal_buffer_has_space(wal, need, bytes <= SMALL_BYTES)) {
+    if (!wal_buffer_has_space(wal, need, bytes <= WAL_SMALL_ENTRY_BYTES)) {
         wal->reserved.room_wanted = true;
         wal_turn_defer(wal);
         return false;

@@ -8,6 +8,10 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+/* Light producers, coordinators and the metadata mostly append less. Such
+ * entries may use space in the log buffer that larger ones leave. */
+#define WAL_SMALL_ENTRY_BYTES 2048
+
 struct wal;
 
 struct wal_reservations {

@@ -89,6 +89,13 @@ void disk_meter_tick(struct disk_meter *m, const struct wal_sample *sample)
     }
 }
 
+void disk_meter_note_load(struct disk_meter *m)
+{
+    if (m->idle_seconds > 0 && !m->previous.writing) {
+        m->n_means = m->timing.best_ms = m->timing.typical_ms = 0;
+    }
+}
+
 void device_meter_tick(struct device_meter *m, uint64_t count)
 {
     memmove(m->counts + 1, m->counts, sizeof m->counts - sizeof *m->counts);

@@ -19,6 +19,9 @@ struct disk_meter {
     uint32_t n_means, means_ms[DISK_METER_SECONDS]; /* the newest first */
 };
 void disk_meter_tick(struct disk_meter *m, const struct wal_sample *sample);
+/* The disk has lately been under load. That explains an idle WAL's last writes,
+ * which would otherwise be remembered for longer than the load. */
+void disk_meter_note_load(struct disk_meter *m);
 
 /* The bytes or writes that a disk or a link has delivered in each recent tick.
  */

@@ -284,6 +284,22 @@ START_TEST(test_fitness__a_disk_is_slow_only_without_a_fast_second)
 }
 END_TEST
 
+START_TEST(test_fitness__slow_writes_under_load_are_forgotten_with_the_load)
+{
+    struct disk_meter m = {0};
+    write_for(&m, 5, 90);
+    disk_meter_note_load(&m);
+    ck_assert_uint_ge(m.timing.best_ms, 90);
+    struct wal_sample idle = {m.previous.writes, m.previous.write_ns, false};
+    for (int i = 0; i < 10; i++) {
+        disk_meter_tick(&m, &idle);
+    }
+    ck_assert_uint_ge(m.timing.best_ms, 90);
+    disk_meter_note_load(&m);
+    ck_assert_uint_eq(m.timing.best_ms, 0);
+}
+END_TEST
+
 START_TEST(test_fitness__a_stall_lasts_while_writes_stay_very_slow)
 {
     healthy(3);
@@ -870,6 +886,8 @@ int main(void)
                         2);
     tcase_add_test(
         c, test_fitness__a_disk_that_keeps_up_with_overloaded_peers_is_busy);
+    tcase_add_test(
+        c, test_fitness__slow_writes_under_load_are_forgotten_with_the_load);
     tcase_add_test(c, test_fitness__busy_disks_explain_the_waits_for_them);
     tcase_add_test(c,
                    test_fitness__holding_producers_back_is_a_wait_but_no_fault);
