@@ -48,7 +48,7 @@ bool group_has_late_follower(const struct group *g)
 {
     for (int i = 0; i < g->n_peers && g->raft.state == RAFT_LEADER; i++) {
         const struct group_peer *peer = &g->peers[i];
-        uint64_t ms = group_now(g) - in_sync_caught_up_ms(&peer->in_sync);
+        uint64_t ms = in_sync_lag_ms(&peer->in_sync, group_now(g));
 
         if (peer->match < g->raft.commit_index && ms > LATE_MS &&
             ms < LATE_MS_MAX && in_sync_is(g, peer) &&

@@ -11,7 +11,7 @@
 
 /* A longer wait in the queue shows that the disk is busy. */
 #define BUSY_MS 50
-#define BUSY_KEPT_MS 300
+#define BUSY_KEPT_MS 500
 
 #define HELD_GAP_MS 1000
 #define HELD_MS_MAX 4000

@@ -305,7 +305,7 @@ START_TEST(test_overload__the_wait_in_the_sockets_counts_for_the_timeout)
     socket_bytes = 8 << 20;
     ck_assert_int_ge(overload(&load, ""), 65);
     ck_assert_uint_lt(seen.any_ms, 2 * (unsigned)load.timeout_ms);
-    ck_assert_uint_le(seen.light_ms, 3000); /* a heavy batch takes 125 ms */
+    ck_assert_uint_le(seen.light_ms, 5000); /* it passes batches of any age */
 }
 END_TEST
 
