@@ -45,7 +45,7 @@ void quorum_recovery_load(struct metadata *m)
     }
     if (e == ERR_OK && m->quorum_recovery.term == 0) {
         char chosen[TEXT_MAX];
-        uint64_t term = group_role(m->group).term.v + TERMS_LATER;
+        uint64_t term = group_stored_term(m->group).v + TERMS_LATER;
         int n =
             snprintf(chosen, sizeof chosen, "%llu\n", (unsigned long long)term);
         e = env_file_write_whole(m->env, path, chosen, (size_t)n);

@@ -35,6 +35,11 @@ node_id group_better_survivor(const struct group *g)
                : -1;
 }
 
+raft_term_t group_stored_term(const struct group *g)
+{
+    return (raft_term_t){g->term};
+}
+
 int group_electors(const struct group *g,
                    struct group_replica out[GROUP_MEMBERS_MAX])
 {
@@ -89,7 +94,8 @@ enum err group_force_recover(struct group *g, raft_term_t term)
         return ERR_NOT_READY;
     self.id = member->id;
     self.node = member->node;
-    if (g->raft.current_term >= term.v || other == 0)
+    /* The term alone proves nothing: a crash can lose the entry after it. */
+    if (g->raft.current_term > term.v || m.prev_term >= term.v || other == 0)
         return ERR_OK; /* recovery is already done, or is not needed */
     if (g->host->level_saved < LEVEL_MEMBERS) {
         /* Save this feature level, even if the cluster never reached it, to

@@ -23,6 +23,10 @@ void force_recover_note(struct group *group, node_id from,
  * is the better survivor; or -1. */
 node_id group_better_survivor(const struct group *group);
 
+/* The current term. Unlike group_role, it is known before the Raft group runs.
+ */
+raft_term_t group_stored_term(const struct group *group);
+
 /* Lists the voters of the newest configuration in the log, and returns their
  * number. Returns 0 if this replica is not a voter. */
 int group_electors(const struct group *group,

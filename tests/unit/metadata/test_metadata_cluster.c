@@ -1204,6 +1204,34 @@ START_TEST(test_lost_majority__one_goes_on)
 }
 END_TEST
 
+START_TEST(test_lost_majority__twice)
+{
+    three();
+    for (int survivor = 2; survivor > 0; survivor--) {
+        struct broker *b = &brokers[survivor];
+        sim_run_for(sim, 2 * SIM_S);
+        for (int i = 0; i < 3; i++) {
+            sim_node_crash(brokers[i].node, SIM_DROP_ALL);
+            if (i != survivor) {
+                sim_disk_wipe(brokers[i].node);
+            }
+        }
+        sim_node_start(b->node, go_alone, b);
+        sim_run_for(sim, SIM_MS);
+        ck_assert(sim_run_while_not(sim, leads_alone, b, 20 * SIM_S));
+        for (int i = 0; i < 3; i++) {
+            if (i != survivor) {
+                alter(b, i + 1, "broker.disk.replace", "once");
+                start(&brokers[i]);
+            }
+        }
+        sim_run_for(sim, SIM_MS);
+        wait_ready(20 * SIM_S);
+        ck_assert(sim_run_while_not(sim, three_vote, NULL, 20 * SIM_S));
+    }
+}
+END_TEST
+
 static bool is_ready(void *arg)
 {
     return ((const struct broker *)arg)->ready;
@@ -2008,6 +2036,7 @@ int main(void)
     tcase_add_test(c, test_removed__is_heard_by_who_hears_no_leader);
     tcase_add_test(c, test_wiped_directory__waits_until_it_may_come_back);
     tcase_add_test(c, test_lost_majority__one_goes_on);
+    tcase_add_test(c, test_lost_majority__twice);
     tcase_add_test(c, test_lost_majority__is_not_lost);
     tcase_add_test(c, test_lost_majority__who_knows_less_does_not_go_on);
     tcase_add_test(c, test_lost_majority__who_knows_more_is_refused);

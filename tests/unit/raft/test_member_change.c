@@ -444,6 +444,31 @@ START_TEST(one_goes_on_alone)
 }
 END_TEST
 
+/* The new term and the new configuration are separate records in the WAL. */
+START_TEST(forced_recovery_resumes_after_a_crash)
+{
+    begin(3, 3);
+    propose(5);
+    lab_crash(lab, A, 0);
+    lab_crash(lab, B, 0);
+    raft_term_t later = {group_role(group(C)).term.v + 1000};
+
+    ck_assert_int_eq(group_force_recover(group(C), later), ERR_OK);
+    lab_crash(lab, C, 1);
+    lab_up(lab, C);
+    lab_run(lab, 1000);
+    ck_assert_uint_eq(group_role(group(C)).term.v, later.v);
+    ck_assert_str_eq(members(C), "ABC");
+
+    ck_assert_int_eq(group_force_recover(group(C), later), ERR_OK);
+    lab_run(lab, 10000);
+    ck_assert_str_eq(members(C), "C");
+    ck_assert_int_eq(lab_leader(lab), C);
+    propose(3);
+    end();
+}
+END_TEST
+
 /* Forced recovery in a cluster that never reached LEVEL_MEMBERS. */
 START_TEST(one_goes_on_alone_below_that_level)
 {
@@ -559,6 +584,7 @@ int main(void)
     tcase_add_test(tc, void_before_its_files_go);
     tcase_add_test(tc, seats_are_committed);
     tcase_add_test(tc, one_goes_on_alone);
+    tcase_add_test(tc, forced_recovery_resumes_after_a_crash);
     tcase_add_test(tc, one_goes_on_alone_below_that_level);
     tcase_add_test(tc, a_learner_goes_on_alone);
     tcase_add_test(tc, a_learner_forgets_a_silent_leader);
