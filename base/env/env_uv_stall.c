@@ -59,12 +59,23 @@ static void record_if_stalled(struct turn_watch *t, uint64_t cpu_ms)
     t->longest_cpu_ms = cpu_ms > t->longest_cpu_ms ? cpu_ms : t->longest_cpu_ms;
 }
 
+/* Unlike times, steps do not depend on the machine. */
+static void log_steps(struct work_budget *budget)
+{
+    if (budget->iteration_steps > WORK_BUDGET_STEPS) {
+        log_debug("shards", "busy event loop iteration steps=%llu",
+                  (unsigned long long)budget->iteration_steps);
+    }
+    budget->iteration_steps = 0;
+}
+
 void uv_turn_ends(struct uv_env *env)
 {
     struct turn_watch *t = &env->turn;
     if (env->options.no_shard) {
         return;
     }
+    log_steps(&env->base.budget);
     uint64_t now = now_ms();
     t->ms += passed_ms(env, now);
     if (t->ms >= LIMIT_TURN_WORK_MS || now - t->cpu_at_ms >= CPU_EVERY_MS) {

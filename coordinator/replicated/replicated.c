@@ -5,10 +5,13 @@
 #include "coordinator/replicated/replicated_impl.h"
 
 #include "base/assert.h"
+#include "base/env/loop/work_budget.h"
 #include "base/log/log.h"
 
 #define LOAD_BYTES (1 << 20)
 #define LOAD_RETRY_MS 100
+/* A step of the event loop's budget: about one record. */
+#define STEP_BYTES 64
 
 /* ---- lookup and accessors ------------------------------------------------ */
 struct replicated *replicated_find(const struct replicated_topic *t,
@@ -430,6 +433,7 @@ void replicated_appended(struct replicated_topic *t, int32_t index,
     struct replicated_tail *tail = tail_push(r, base);
     if (!replicated_transaction(r, &h, batch, size, tail)) {
         replicated_replay_batch(r, batch, size, tail);
+        work_budget_spend(r->env, size / STEP_BYTES);
     }
     if (r->waiting != NULL) {
         replicated_schedule_resume(r);

@@ -6,6 +6,7 @@
 #include "coordinator/replicated/replicated_impl.h"
 
 #include "base/assert.h"
+#include "base/env/loop/work_budget.h"
 
 /* One batch of the records that a write's `decide` produced. */
 struct replicated_batch {
@@ -269,7 +270,7 @@ static void resume_queued(struct replicated *r)
     for (int n = 0; r->queue != NULL && r->waiting == NULL &&
                     r->commit.transaction == NULL;
          n++) {
-        if (n == LIMIT_TURN_WRITES) {
+        if (n == LIMIT_TURN_WRITES || (n > 0 && work_budget_is_spent(r->env))) {
             env_timer_start(&r->next_writes, 0);
             return;
         }

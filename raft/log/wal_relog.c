@@ -15,6 +15,7 @@
 #define QUIET_PART 32
 /* More would take the event loop too long. Those Raft groups are flushed. */
 #define QUIET_BYTES_MAX ((uint64_t)8 << 20)
+#define ENTRIES_MAX 32768
 /* Entries that still hold the oldest file when they were asked for so often
  * will not settle before there is room: they do not commit, since no other
  * broker has room for them, for the same reason. */
@@ -145,6 +146,21 @@ static void relog_one(struct wal *wal, const struct log_chunk *chunk,
     wal_relog_frame(wal, entry->group, &frame);
 }
 
+/* Whether the chunk has unflushed entries of the marked file. */
+static bool overlaps_file(const struct wal *wal, const struct log_chunk *chunk)
+{
+    for (uint32_t k = 0; k < chunk->pins.n; k++) {
+        const struct wal_pin *pin = &chunk->pins.v[k];
+        const struct wal_group *g = pin->group;
+        if (g != NULL && g->file_marked == wal->relog.file_mark &&
+            pin->first.v <= g->file_upto && g->file_first <= pin->upto.v &&
+            g->settled.v < wal_min(pin->upto.v, g->file_upto)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Bytes of all that holds the file; logs it again if asked. */
 static uint64_t relog_all(struct wal *wal, const struct wal_file *file,
                           bool append)
@@ -154,6 +170,9 @@ static uint64_t relog_all(struct wal *wal, const struct wal_file *file,
     struct log_chunk *chunk = wal_buffer_chunks(&wal->buffer)->oldest;
     file_mark(wal, file);
     for (; chunk != NULL && chunk->id <= last; chunk = chunk->next) {
+        if (!overlaps_file(wal, chunk)) {
+            continue;
+        }
         wal_chunk_live_entries(wal, chunk, file, &list);
         bytes += list.bytes;
         for (size_t k = 0; k < list.n && append; k++) {
@@ -164,12 +183,30 @@ static uint64_t relog_all(struct wal *wal, const struct wal_file *file,
     return bytes;
 }
 
+static bool holds_many_entries(const struct wal_file *file)
+{
+    uint64_t n = 0;
+    for (uint32_t k = file->pins.done; k < file->pins.n; k++) {
+        const struct wal_pin *pin = &file->pins.v[k];
+        if (pin->group != NULL && pin->group->settled.v < pin->upto.v) {
+            n += wal_min(pin->upto.v - pin->group->settled.v,
+                         pin->upto.v + 1 - pin->first.v);
+        }
+    }
+    return n > ENTRIES_MAX;
+}
+
 static void relog_oldest(struct wal *wal)
 {
     struct wal_file *oldest = wal_files_used_at(&wal->files, 0);
     if (wal_files_used_count(&wal->files) < 2 ||
         wal_buffer_chunks(&wal->buffer)->newest == NULL ||
         wal_file_is_settled(oldest)) {
+        return;
+    }
+    bool flush_failed = wal_files_repeats(&wal->files) >= ASKED_IN_VAIN;
+    if (holds_many_entries(oldest) && !wal->relog.forced && !flush_failed) {
+        wal_files_need_oldest(&wal->files);
         return;
     }
     /* It should fit into what is left of the newest file. What is not settled
@@ -179,8 +216,7 @@ static void relog_oldest(struct wal *wal)
     uint64_t end = wal_file_end(wal);
     uint64_t most = limit > end ? limit - end : 0;
     uint64_t bytes = relog_all(wal, oldest, false);
-    bool stuck = wal_files_repeats(&wal->files) >= ASKED_IN_VAIN &&
-                 disk_space_fits(wal->options.space, 2 * bytes);
+    bool stuck = flush_failed && disk_space_fits(wal->options.space, 2 * bytes);
     if (wal_record_bytes(wal, bytes, 0) > most && !wal->relog.forced &&
         !stuck) {
         wal_files_need_oldest(&wal->files);
@@ -206,8 +242,9 @@ bool wal_relog_quiet_groups(struct wal *wal, bool scarce)
                     bytes <= wal_file_current(wal)->bytes / 2 &&
                     wal_file_end(wal) + wal_record_bytes(wal, bytes, 0) <=
                         wal_file_limit(wal_file_current(wal));
+    const struct wal_file *oldest = wal_files_used_at(&wal->files, 0);
     if (bytes == 0 || !is_cheap || wal_waits_for_space(wal) ||
-        !wal_tails_hold_alone(wal_files_used_at(&wal->files, 0))) {
+        !wal_tails_hold_alone(oldest) || holds_many_entries(oldest)) {
         return false;
     }
     wal->relog.wanted = true;

@@ -3,7 +3,8 @@
 
 The request is made from the API's schema: it names all partitions where it can, and asks for
 everything where a list may be null. The broker is paused while the requests are sent, so that it
-finds them in one event loop iteration. No iteration may take over 50 ms of CPU time.
+finds them in one event loop iteration. No iteration may have more steps than a few of the requests
+(base/env/loop/work_budget.h). Its CPU time is limited too, for work that counts no steps.
 """
 
 import argparse
@@ -25,6 +26,7 @@ from suite_wire import batch  # noqa: E402
 from turns import LONG, TOLD_EVERY  # noqa: E402
 
 TOPIC, GROUP = "wide", "crowd"
+STEPS = re.compile(r"busy event loop iteration. steps=(\d+)")
 INDEX = re.compile(r"(partition|index|partition_index|partition_id)$")
 VALUES = {"acks": -1, "replica_id": -1, "timestamp": -1, "session_epoch": -1, "resource_type": 2,
           "timeout_ms": 5000, "max_wait_ms": 100, "max_bytes": 1 << 20,
@@ -32,14 +34,15 @@ VALUES = {"acks": -1, "replica_id": -1, "timestamp": -1, "session_epoch": -1, "r
           "session_timeout_ms": 6000, "rebalance_timeout_ms": 1000,
           "resource_type_filter": 1, "pattern_type_filter": 1, "resource_pattern_type": 3,
           "operation": 3, "permission_type": 3, "principal": "User:crowd", "host": "*"}
+MOST_MS = {"metadata": 50}  # all clients send it at once when a broker restarts
 # These would leave no topic, or no broker, for the others.
 LAST = "delete_topics", "unregister_broker"
 
 
 class Crowds:
     def __init__(self, args):
-        self.args, self.apis = args, messages.load()
-        self.cluster = Cluster(args.build, 1, args.port, ["shards=1"], dev=False)
+        self.args, self.apis, self.most_steps = args, messages.load(), 0
+        self.cluster = Cluster(args.build, 1, args.port, ["shards=1", "log.level=debug"], dev=False)
 
     def connect(self):
         return messages.Connection("127.0.0.1", self.cluster.port, self.apis)
@@ -127,11 +130,15 @@ class Crowds:
                 crowd[-1].ask("api_versions", 0, {})  # all have been accepted
                 answered = max(answered, self.exchange(crowd, api, version, body))
         time.sleep(TOLD_EVERY)  # the delay of the log line
-        longest = max((int(m[2]) for m in LONG.findall(self.cluster.whole_log()[logged:])),
-                      default=0)
+        log = self.cluster.whole_log()[logged:]
+        longest = max((int(m[2]) for m in LONG.findall(log)), default=0)
+        steps = max(map(int, STEPS.findall(log)), default=0)
+        self.most_steps = max(self.most_steps, steps)
         expect(answered == self.args.clients, f"only {answered} requests got a response")
-        expect(longest <= self.args.most, f"an iteration took {longest} ms of CPU time")
-        return f"{longest} ms" if longest else ""
+        expect(longest <= MOST_MS.get(name, self.args.most),
+               f"an iteration took {longest} ms of CPU time")
+        expect(steps <= self.args.steps, f"an iteration had {steps} steps")
+        return " ".join(f"{n} {unit}" for n, unit in ((longest, "ms"), (steps, "steps")) if n)
 
 
 def main():
@@ -140,7 +147,8 @@ def main():
     parser.add_argument("--port", type=int, default=39392)
     parser.add_argument("--clients", type=int, default=600)
     parser.add_argument("--partitions", type=int, default=2000)
-    parser.add_argument("--most", type=int, default=50, help="ms of CPU time in one iteration")
+    parser.add_argument("--most", type=int, default=100, help="ms of CPU time in one iteration")
+    parser.add_argument("--steps", type=int, default=20000, help="steps in one iteration")
     parser.add_argument("--api", action="append", help="only these")
     args = parser.parse_args()
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
@@ -152,6 +160,7 @@ def main():
         for name in sorted(args.api or crowds.apis, key=lambda name: (name in LAST, name)):
             if crowds.apis[name].key in offered:
                 report.check(name, crowds.check, name)
+        report.check("the broker reports its steps", expect, crowds.most_steps, "it logged none")
     finally:
         crowds.cluster.close()
     return report.finish()

@@ -9,6 +9,7 @@ void work_budget_spend(struct env *env, size_t steps)
         b->begun_ns = env_now_ns(env);
     }
     b->steps += steps;
+    b->iteration_steps += steps;
 }
 
 bool work_budget_is_spent(const struct env *env)

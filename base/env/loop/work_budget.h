@@ -18,6 +18,7 @@
 
 struct work_budget {
     uint64_t steps, begun_ns; /* of this phase */
+    uint64_t iteration_steps; /* the event loop resets it */
     bool has_backlog;
 };
 

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/env/env_impl.h"
 #include "base/env/loop/work_budget.h"
 #include "base/mem.h"
 #include "net/limits.h"
@@ -27,6 +28,7 @@ static struct sim_node *server, *host;
 static struct connections *all;
 static bool is_short;
 static size_t memory_max;
+static size_t decoded_bytes; /* what decoding a large Produce allocates */
 
 /* ---- the server: short answers, and some of 50 KB ------------------------ */
 static size_t gathers; /* bytes that the next DescribeGroups needs */
@@ -49,6 +51,9 @@ static void handle(struct request *rq)
         return;
     }
     if (rq->api_key == API_PRODUCE) { /* it waits for its partition */
+        if (decoded_bytes > 0) {
+            (void)arena_alloc(&rq->arena, decoded_bytes);
+        }
         gathered[n_gathered++] = rq;
         return;
     }
@@ -406,6 +411,60 @@ START_TEST(test_memory__waiting_producers_stop_the_reading)
 }
 END_TEST
 
+START_TEST(test_memory__few_wide_produce_requests_are_in_progress)
+{
+    const size_t memory = 128 << 20;
+    producer_act = act_produce;
+    decoded_bytes = 10 * PRODUCE_BYTES;
+    start_world_with(boot_producers, memory);
+    run_ms(3000);
+    for (int i = 0; i < BAD; i++) {
+        ck_assert_int_gt(n_gathered, i);
+        ck_assert_uint_le((size_t)(n_gathered - i - 1) * decoded_bytes,
+                          memory / 8);
+        sim_node_call(server, 0, call_end_produce, gathered[i]);
+        run_ms(50);
+    }
+    ck_assert_uint_eq(n_gone(), 0);
+    decoded_bytes = 0;
+    sim_free(sim);
+}
+END_TEST
+
+static void act_quiet(struct client *c)
+{
+    send_request(c, API_HEARTBEAT);
+}
+
+static bool always_crowded(const struct env *env)
+{
+    (void)env;
+    return true;
+}
+
+static void call_become_crowded(struct env *env, void *arg)
+{
+    static struct env_ops ops;
+    (void)arg;
+    ops = *env->ops;
+    ops.is_crowded = always_crowded;
+    env->ops = &ops;
+}
+
+START_TEST(test_memory__a_full_broker_closes_few_idle_connections)
+{
+    producer_act = act_quiet;
+    start_world(boot_producers);
+    run_ms(2 * LIMIT_CONNECTION_IDLE_MS);
+    ck_assert_uint_eq(n_gone(), 0);
+    sim_node_call(server, 0, call_become_crowded, NULL);
+    run_ms(3000);
+    ck_assert_uint_gt(n_gone(), 0);
+    ck_assert_uint_le(n_gone(), BAD / 10);
+    sim_free(sim);
+}
+END_TEST
+
 START_TEST(test_memory__answers_that_nobody_takes)
 {
     start_world(boot_deaf);
@@ -632,6 +691,8 @@ int main(void)
     tcase_add_test(tc, test_memory__halves_stop_nobody);
     tcase_add_loop_test(tc, test_memory__waiting_producers_stop_the_reading, 0,
                         2);
+    tcase_add_test(tc, test_memory__few_wide_produce_requests_are_in_progress);
+    tcase_add_test(tc, test_memory__a_full_broker_closes_few_idle_connections);
     tcase_add_test(tc, test_memory__answers_that_nobody_takes);
     tcase_add_test(tc, test_memory__long_answers_for_who_takes_them);
     tcase_add_test(tc, test_memory__answers_hold_their_own_bytes);
