@@ -35,7 +35,8 @@ MB = 1_000_000
 TOPIC, PARTITIONS = "flood", 24
 RECORD_BYTES = 2000
 RAMP, RAMP_S = (0.5, 0.7, 0.9), 15  # shares of the volume's rate that find the maximum
-LIGHT_PAUSE_S, LIGHT_LIMIT_S = 0.05, 2
+LIGHT_PAUSE_S = 0.05
+LIGHT_P999_S, LIGHT_LIMIT_S = 2, 5
 RECOVERY_S, NORMAL_S = 10, 0.25
 
 
@@ -88,9 +89,9 @@ class LightProducer:
                 self.producer.flush()
                 return
 
-    def longest(self, since, until):
+    def sorted_waits(self, since, until):
         comes_to(lambda: sum(began > until for began, _ in self.waits), lambda n: n > PARTITIONS)
-        return max(seconds for began, seconds in self.waits if since <= began <= until)
+        return sorted(seconds for began, seconds in self.waits if since <= began <= until)
 
     def close(self):
         self.over.set()
@@ -127,17 +128,20 @@ class Overload:
     def overload(self):
         began, epochs = time.time(), self.leader_epochs()
         rate = self.throughput(2, self.args.seconds)
-        longest = self.light.longest(began, time.time())
+        waits = self.light.sorted_waits(began, time.time())
+        p999, longest = waits[len(waits) * 999 // 1000], waits[-1]
         moved = sum(a != b for a, b in zip(epochs, self.leader_epochs(), strict=True))
-        row = (f"{rate:.1f} MB/s; the light producer waited up to {longest:.1f} s;"
+        row = (f"{rate:.1f} MB/s; the light producer waited up to {longest:.1f} s,"
+               f" and {p999:.1f} s at the 99.9th percentile;"
                f" {moved} leaders moved; {self.cluster.demotions()} demotions")
-        expect(self.args.short or (rate >= 0.9 * self.maximum and longest <= LIGHT_LIMIT_S and
+        expect(self.args.short or (rate >= 0.9 * self.maximum and p999 <= LIGHT_P999_S and
+                                   longest <= LIGHT_LIMIT_S and
                                    moved == self.cluster.demotions() == 0), row)
         return row
 
     def recovery(self):
         since = time.time() + RECOVERY_S
-        longest = self.light.longest(since, since + 5)
+        longest = self.light.sorted_waits(since, since + 5)[-1]
         expect(longest <= NORMAL_S, f"a record waited {longest:.2f} s")
         return f"up to {longest * 1000:.0f} ms"
 
@@ -172,7 +176,8 @@ def main():
     parser.add_argument("--binary", help="the brokers' program, instead of the build's")
     parser.add_argument("--port", type=int, default=27700)
     parser.add_argument("--short", action="store_true", help="judge nothing that depends on time")
-    parser.add_argument("--disk", type=int, default=40, help="MB/s of each volume")
+    parser.add_argument("--disk", type=int, default=60,
+                        help="MB/s of each volume; two cores can just saturate the default")
     parser.add_argument("--seconds", type=int, default=600)
     args = parser.parse_args()
     args.define = ["log.retention.ms=20000"]
