@@ -10,7 +10,7 @@ bool config_is_secret_key(const char *name)
         "console.oidc.client.secret", "delegation.token.secret.key",
         "sasl.jaas.config",           "ssl.key.password",
         "ssl.keystore.key",           "ssl.keystore.password",
-        "tier.s3.secret.access.key"};
+        "tier.s3.secret.access.key",  "http.session.secret"};
     size_t size = strlen(name);
     for (size_t i = 0; i < sizeof ends / sizeof *ends; i++) {
         size_t n = strlen(ends[i]);

@@ -466,7 +466,8 @@ const struct config_key config_broker_table[] = {
         "The console's client secret. Unset for a public client."),
     STATIC("console.oidc.groups.claim.name", STRING, "groups",
         INT64_MIN, INT64_MAX, NULL,
-        "The ID token's claim with the person's groups: a name, or a path "
+        "The claim with the person's groups, in the ID token or UserInfo: a "
+        "name, or a path "
         "such as realm_access.roles. Empty reads no groups."),
     STATIC("console.oidc.issuer", STRING, "",
         INT64_MIN, INT64_MAX, NULL,
@@ -802,6 +803,10 @@ const struct config_key config_broker_table[] = {
     STATIC("http.security.listener", STRING, "", INT64_MIN, INT64_MAX, NULL,
         "Name of the listener whose TLS and authentication settings apply to "
         "http.listener. Empty selects the strictest one."),
+    STATIC("http.session.secret", PASSWORD, NULL, INT64_MIN, INT64_MAX, NULL,
+        "Random text that is part of the key of session cookies, the same on "
+        "all brokers. With it, a copy of a data directory cannot sign "
+        "sessions. Changing it ends all sessions."),
     NO_OP("initial.broker.registration.timeout.ms", INT, "60000", true,
         INT64_MIN, INT32_MAX, NULL,
         "No effect: a starting broker waits for the metadata quorum without "

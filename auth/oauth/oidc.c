@@ -4,7 +4,9 @@
 #include <stdio.h>
 
 #include "auth/oauth/jwt.h"
+#include "auth/oauth/jwt_groups.h"
 #include "auth/oauth/token_request.h"
+#include "base/assert.h"
 
 #define DISPLAY_NAME_MAX 128
 
@@ -16,6 +18,15 @@ static const char *text_at(const json_t *object, const char *name)
 static bool is_text(const json_t *value, const char *text)
 {
     return json_is_string(value) && strcmp(json_string_value(value), text) == 0;
+}
+
+static bool is_header_word(const char *text)
+{
+    size_t n = 0;
+    while (text != NULL && text[n] > ' ' && text[n] <= '~') {
+        n++;
+    }
+    return n > 0 && text[n] == '\0';
 }
 
 static const char *escape(struct arena *arena, const char *text)
@@ -78,6 +89,10 @@ static const char *discovery_check(const struct oidc_settings *s,
             json_object_get(json, "code_challenge_methods_supported"))) {
         return "the provider does not support PKCE with S256";
     }
+    if (!endpoint_read(s, text_at(json, "userinfo_endpoint"), out->user_info) ||
+        !oidc_is_same_origin(out->token, out->user_info)) {
+        out->user_info[0] = '\0';
+    }
     out->sends_issuer = json_is_true(json_object_get(
         json, "authorization_response_iss_parameter_supported"));
     return NULL;
@@ -100,11 +115,7 @@ const char *oidc_discovery_read(const struct oidc_settings *s, const void *json,
 /* ---- the authorization request and its response -------------------------- */
 bool oidc_is_console_page(const char *page)
 {
-    size_t n = 0;
-    while (page[n] > ' ' && page[n] <= '~') {
-        n++;
-    }
-    return n <= LIMIT_OIDC_PAGE && page[n] == '\0' &&
+    return is_header_word(page) && strlen(page) <= LIMIT_OIDC_PAGE &&
            strncmp(page, "#/", 2) == 0;
 }
 
@@ -198,7 +209,9 @@ struct oidc_token_request oidc_token_request(const struct oidc_settings *s,
 }
 
 const char *oidc_token_response_read(int status, const void *json, size_t size,
-                                     const char **id_token, struct arena *arena)
+                                     const char **id_token,
+                                     const char **access_token,
+                                     struct arena *arena)
 {
     json_t *response = json_loadb(json, size, JSON_REJECT_DUPLICATES, NULL);
     const char *token = text_at(response, "id_token");
@@ -206,7 +219,10 @@ const char *oidc_token_response_read(int status, const void *json, size_t size,
         oauth_standard_error(text_at(response, "error"), "no ID token");
     const char *why = NULL;
     if (status == 200 && token != NULL) {
+        const char *access = text_at(response, "access_token");
         *id_token = arena_strdup(arena, token);
+        *access_token =
+            is_header_word(access) ? arena_strdup(arena, access) : NULL;
     } else {
         why = arena_printf(arena, "the token endpoint returned %s (HTTP %d)%s",
                            error, status,
@@ -219,25 +235,30 @@ const char *oidc_token_response_read(int status, const void *json, size_t size,
 }
 
 /* ---- the ID token -------------------------------------------------------- */
-/* The client trusts no audience besides itself. */
-static bool is_only_audience(const json_t *audience, const char *client_id)
+static bool has_audience(const json_t *audience, const char *client_id)
 {
-    return is_text(
-        json_array_size(audience) == 1 ? json_array_get(audience, 0) : audience,
-        client_id);
+    bool found = is_text(audience, client_id);
+    for (size_t i = 0; i < json_array_size(audience); i++) {
+        found |= is_text(json_array_get(audience, i), client_id);
+    }
+    return found;
 }
 
 static const char *binding_check(const struct oidc_settings *s,
                                  const struct oidc_id_token *token,
                                  const json_t *claims)
 {
+    const json_t *audience = json_object_get(claims, "aud");
     const json_t *party = json_object_get(claims, "azp");
     double issued_ms = json_number_value(json_object_get(claims, "iat")) * 1000;
     if (!is_text(json_object_get(claims, "iss"), s->issuer)) {
         return "the token's issuer is not console.oidc.issuer";
     }
-    if (!is_only_audience(json_object_get(claims, "aud"), s->client_id)) {
-        return "the token's audience is not console.oidc.client.id alone";
+    if (!has_audience(audience, s->client_id)) {
+        return "the token's audience is not console.oidc.client.id";
+    }
+    if (party == NULL && json_array_size(audience) > 1) {
+        return "the token has several audiences, but no azp";
     }
     if (party != NULL && !is_text(party, s->client_id)) {
         return "the token's azp is not console.oidc.client.id";
@@ -309,6 +330,7 @@ static const char *person_read(const struct oidc_settings *s,
         *out = (struct oidc_person){
             .user = arena_printf(arena, "%s%s", s->user_prefix, jwt.user),
             .display_name = arena_strdup(arena, display_name_of(claims)),
+            .subject = arena_strdup(arena, text_at(claims, "sub")),
             .groups = name_list_copy(arena, name_list_of(&jwt.groups))};
     }
     buffer_free(&jwt.groups);
@@ -336,4 +358,30 @@ enum oidc_verdict oidc_id_token_check(const struct oidc_settings *s,
     }
     json_decref(claims);
     return *why == NULL ? OIDC_ACCEPTED : OIDC_BAD_CLAIMS;
+}
+
+/* ---- UserInfo ------------------------------------------------------------ */
+const char *oidc_user_info_read(const struct oidc_settings *s, const void *json,
+                                size_t size, struct oidc_person *person,
+                                struct arena *arena)
+{
+    ASSERT(person->groups.size == 0);
+    json_t *claims = json_loadb(json, size, JSON_REJECT_DUPLICATES, NULL);
+    struct buffer groups = {0};
+    if (claims == NULL) {
+        return NULL;
+    }
+    const char *why =
+        is_text(json_object_get(claims, "sub"), person->subject)
+            ? jwt_groups_read(claims, s->groups_claim, &groups)
+            : "the UserInfo response is about another subject (sub)";
+    if (why == NULL) {
+        person->groups = name_list_copy(arena, name_list_of(&groups));
+    }
+    if (why == NULL && person->display_name[0] == '\0') {
+        person->display_name = arena_strdup(arena, display_name_of(claims));
+    }
+    buffer_free(&groups);
+    json_decref(claims);
+    return why;
 }

@@ -16,6 +16,9 @@
 struct oidc_endpoints {
     char authorization[LIMIT_OIDC_URL], token[LIMIT_OIDC_URL];
     char keys[LIMIT_OIDC_URL];
+    /* Empty unless it is on the token endpoint's server. Providers with it
+     * elsewhere serve no groups there, and a firewall may block that host. */
+    char user_info[LIMIT_OIDC_URL];
     bool sends_issuer; /* every callback has the parameter iss (RFC 9207) */
 };
 const char *oidc_discovery_url(const struct oidc_settings *s,
@@ -62,14 +65,17 @@ struct oidc_token_request oidc_token_request(const struct oidc_settings *s,
                                              const struct oidc_login *login,
                                              const char *code,
                                              struct arena *arena);
-/* Takes the ID token from the token endpoint's response. */
+/* Takes the ID token from the token endpoint's response, and the access token
+ * if it has a valid one. */
 const char *oidc_token_response_read(int status, const void *json, size_t size,
                                      const char **id_token,
+                                     const char **access_token,
                                      struct arena *arena);
 
 struct oidc_person {
     const char *user;         /* with console.oidc.user.prefix */
     const char *display_name; /* "": none */
+    const char *subject;      /* not in the session */
     struct name_list groups;
 };
 enum oidc_verdict {
@@ -89,5 +95,10 @@ enum oidc_verdict oidc_id_token_check(const struct oidc_settings *s,
                                       const struct oidc_id_token *token,
                                       struct oidc_person *out, const char **why,
                                       struct arena *arena);
+/* Adds the groups of a UserInfo response to a person without any, and a missing
+ * display name. A signed response, which is no JSON, adds nothing. */
+const char *oidc_user_info_read(const struct oidc_settings *s, const void *json,
+                                size_t size, struct oidc_person *person,
+                                struct arena *arena);
 
 #endif

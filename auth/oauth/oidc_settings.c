@@ -42,14 +42,13 @@ int oidc_url_base_size(const char *url)
     return (int)n;
 }
 
-bool oidc_is_console_origin(const struct oidc_settings *s, const char *origin)
+bool oidc_is_same_origin(const char *url, const char *other)
 {
     char own[LIMIT_ADDRESS], host[LIMIT_ADDRESS];
     int32_t own_port, port;
-    return host_of(s->console_url, own, &own_port) &&
-           host_of(origin, host, &port) && strcasecmp(host, own) == 0 &&
-           port == own_port &&
-           https_url_is_plain(origin) == https_url_is_plain(s->console_url);
+    return host_of(url, own, &own_port) && host_of(other, host, &port) &&
+           strcasecmp(host, own) == 0 && port == own_port &&
+           https_url_is_plain(other) == https_url_is_plain(url);
 }
 
 bool oidc_is_console_host(const struct oidc_settings *s, const char *host)

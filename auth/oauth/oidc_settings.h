@@ -32,8 +32,8 @@ MUST_USE enum err oidc_settings_check(const struct broker_config *c, char *why,
 bool oidc_url_is_secure(const char *url);
 /* The length of a URL without its final slashes. */
 int oidc_url_base_size(const char *url);
-/* Whether an Origin header is that of console.url. */
-bool oidc_is_console_origin(const struct oidc_settings *s, const char *origin);
+/* Whether two URLs, or Origin headers, have one scheme, host and port. */
+bool oidc_is_same_origin(const char *url, const char *other);
 bool oidc_is_console_host(const struct oidc_settings *s, const char *host);
 
 #endif

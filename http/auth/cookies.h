@@ -13,9 +13,13 @@
 
 /* The value of the first cookie of this name. */
 struct http_text rest_cookie(const struct rest_call *call, const char *name);
-/* An empty value removes the cookie. It is marked Secure with TLS, if the
- * Origin header shows that a proxy has terminated TLS, or if `secure`. */
+/* The path of console.url, without a final slash. */
+const char *rest_console_path(struct rest_call *call);
+/* An empty value removes the cookie. It is marked Secure with TLS, or if a
+ * proxy has terminated TLS. A browser at console.url gets it for that path
+ * only. `at_console` says that it is there, for requests without an Origin
+ * header. */
 void rest_set_session_cookie(struct rest_call *call, const char *value,
-                             bool secure);
+                             bool at_console);
 
 #endif

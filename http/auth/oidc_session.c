@@ -1,10 +1,9 @@
 #include "http/auth/oidc_session.h"
 
-#include "auth/oauth/https_get.h"
 #include "auth/oauth/oidc_provider.h"
 #include "base/env/env_clock.h"
 #include "http/auth/cookies.h"
-#include "http/call/controller.h"
+#include "http/auth/session_secret.h"
 #include "http/limits.h"
 #include "metadata/image/image.h"
 #include "metadata/security/roles.h"
@@ -16,11 +15,12 @@ const struct oidc_settings *rest_oidc_settings(const struct rest_call *call)
     return p != NULL ? &p->settings : NULL;
 }
 
-bool rest_oidc_key(const struct rest_call *call, struct oidc_key *out)
+bool rest_oidc_key(struct rest_call *call, struct oidc_key *out)
 {
     const struct oidc_settings *s = rest_oidc_settings(call);
-    const char *secret = rest_secret(call);
-    if (s == NULL || secret == NULL) {
+    const char *secret =
+        s != NULL ? rest_session_secret(call, s->client_secret) : NULL;
+    if (secret == NULL) {
         return false;
     }
     *out = oidc_key_derive(s, secret);
@@ -61,7 +61,7 @@ bool rest_oidc_session_begin(struct rest_call *call, const struct oidc_key *key,
     if (strlen(value) > LIMIT_REST_COOKIE) {
         return false;
     }
-    rest_set_session_cookie(call, value, !https_url_is_plain(s->console_url));
+    rest_set_session_cookie(call, value, true);
     return true;
 }
 
@@ -76,8 +76,11 @@ const struct oidc_session *rest_oidc_session_read(struct rest_call *call,
     }
     const char *text =
         arena_printf(&call->arena, "%.*s", (int)cookie.n, cookie.p);
-    return oidc_session_read(&key, text, session, &call->arena) ? session
-                                                                : NULL;
+    const char *prefix = rest_oidc_settings(call)->user_prefix;
+    return oidc_session_read(&key, text, session, &call->arena) &&
+                   strncmp(session->person.user, prefix, strlen(prefix)) == 0
+               ? session
+               : NULL;
 }
 
 const char *rest_oidc_session_problem(const struct rest_call *call,

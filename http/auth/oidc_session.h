@@ -11,7 +11,7 @@
 const struct oidc_settings *rest_oidc_settings(const struct rest_call *call);
 /* Returns false if the login is not configured, or the cluster has no secret
  * yet. */
-bool rest_oidc_key(const struct rest_call *call, struct oidc_key *out);
+bool rest_oidc_key(struct rest_call *call, struct oidc_key *out);
 
 /* Sets the session cookie. Returns false if it would be too large. */
 bool rest_oidc_session_begin(struct rest_call *call, const struct oidc_key *key,

@@ -68,7 +68,7 @@ static bool check_host(struct rest_call *call, const struct rest_settings *s)
 static bool is_same_origin(const struct rest_call *call, const char *origin)
 {
     const struct oidc_settings *oidc = rest_oidc_settings(call);
-    if (oidc != NULL && oidc_is_console_origin(oidc, origin)) {
+    if (oidc != NULL && oidc_is_same_origin(oidc->console_url, origin)) {
         return true;
     }
     size_t scheme = strncmp(origin, "https://", 8) == 0                ? 8

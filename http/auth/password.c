@@ -4,7 +4,7 @@
 #include "base/codec/fields.h"
 #include "base/env/env_clock.h"
 #include "base/mem.h"
-#include "http/call/controller.h"
+#include "http/auth/session_secret.h"
 #include "http/limits.h"
 #include "net/api/security/credentials.h"
 #include "net/front.h"
@@ -66,7 +66,7 @@ void password_cache(struct rest_shard *home, const uint8_t *key,
 static bool sign_cookie(struct rest_call *call, const void *data, size_t size,
                         uint8_t *mac)
 {
-    const char *secret = rest_secret(call);
+    const char *secret = rest_session_secret(call, "");
     uint8_t key[REST_KEY_SIZE];
     if (secret == NULL) {
         return false;

@@ -28,6 +28,7 @@ struct rest_settings {
     struct config_listener security;
     bool authenticates;
     const char *allowed_hosts, *allowed_origins;
+    const char *console_url, *session_secret; /* "": not set */
     size_t body_max;
     size_t bodies_max, responses_max; /* per shard; see LIMIT_REST_MEMORY */
     int connections_max;

@@ -576,7 +576,7 @@ components:
               display_name: {type: [string, "null"], description: The person's name at the identity provider.}
               roles: {type: array, items: {type: string}}
               oidc_enabled: {type: boolean, description: Single sign-on is configured.}
-              oidc_groups_missing: {type: boolean, description: The session is from an ID token without any groups.}
+              oidc_groups_missing: {type: boolean, description: The identity provider sent no groups at the login.}
               oidc_session_ended:
                 type: boolean
                 description: The cookie is from single sign-on, and the login must be repeated.

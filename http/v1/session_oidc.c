@@ -49,6 +49,7 @@ struct flow {
     struct wire_str response;
     struct jws_wait key_wait;
     struct oidc_id_token token;
+    const char *access_token; /* NULL: none that a header can carry */
     enum oidc_verdict verdict;
     struct oidc_person person;
     const char *why;
@@ -150,13 +151,11 @@ static void set_login_cookie(struct flow *f, const char *name,
                              const char *value)
 {
     const char *url = f->settings->console_url;
-    const char *host = strstr(url, "://") + 3;
-    const char *path = host + strcspn(host, "/");
     rest_header(f->call, "Set-Cookie",
                 arena_printf(&f->call->arena,
-                             "%s=%s; Path=%.*s" OIDC_PATH
+                             "%s=%s; Path=%s" OIDC_PATH
                              "; Max-Age=%d; HttpOnly; SameSite=Lax%s",
-                             name, value, oidc_url_base_size(path), path,
+                             name, value, rest_console_path(f->call),
                              value[0] != '\0' ? LIMIT_REST_LOGIN_MS / 1000 : 0,
                              https_url_is_plain(url) ? "" : "; Secure"));
 }
@@ -257,8 +256,8 @@ static bool is_from_console_url(struct flow *f)
 {
     struct http_text origin = http_request_field(&f->call->request, "origin");
     return origin.p == NULL ||
-           oidc_is_console_origin(
-               f->settings,
+           oidc_is_same_origin(
+               f->settings->console_url,
                arena_printf(&f->call->arena, "%.*s", (int)origin.n, origin.p));
 }
 
@@ -320,7 +319,7 @@ static void check_token(struct rest_call *call)
     if (f->token.text == NULL) {
         f->why = oidc_token_response_read(f->get.status, f->response.p,
                                           (size_t)f->response.n, &f->token.text,
-                                          &call->arena);
+                                          &f->access_token, &call->arena);
     }
     if (f->token.text != NULL) {
         struct jws_keys *keys = jws_wait_take(&f->key_wait, f->provider->keys);
@@ -354,6 +353,79 @@ static void log_login(struct flow *f)
         LOG_VALUE(names));
 }
 
+static void begin_session(struct rest_call *call)
+{
+    struct flow *f = call->state;
+    if (f->why != NULL) {
+        fail(f, f->get.status >= 500 ? FAILED_UNAVAILABLE : FAILED_REJECTED,
+             f->why);
+    } else if (!rest_oidc_session_begin(call, &f->key, &f->person)) {
+        fail(f, FAILED_GROUPS,
+             arena_printf(&call->arena,
+                          "roles name more groups of %.200s than fit into the "
+                          "session cookie",
+                          f->person.user));
+    } else {
+        log_login(f);
+        redirect_to_console(f, "");
+    }
+}
+
+static void keep_response(struct flow *f, const void *data, size_t size)
+{
+    f->response = (struct wire_str){
+        size > 0 ? arena_copy(&f->call->arena, data, size) : "", (int32_t)size};
+}
+
+/* May run on a worker thread. */
+static void read_user_info(struct rest_call *call)
+{
+    struct flow *f = call->state;
+    f->why =
+        oidc_user_info_read(f->settings, f->response.p, (size_t)f->response.n,
+                            &f->person, &call->arena);
+}
+
+/* A login without the groups would skip the denials of their roles. So it goes
+ * on only if the provider does not serve UserInfo to this client at all. */
+static void on_user_info(struct https_get *get, const void *data, size_t size,
+                         const char *why)
+{
+    struct flow *f = get->arg;
+    struct rest_call *call = f->call;
+    if (!request_ended(f)) {
+        return;
+    }
+    if (data != NULL) {
+        keep_response(f, data, size);
+        rest_work(call, size, read_user_info, begin_session);
+    } else if (get->status >= HTTP_BAD_REQUEST &&
+               get->status <= HTTP_NOT_FOUND) {
+        begin_session(call);
+    } else {
+        fail(f, FAILED_UNAVAILABLE,
+             arena_printf(&call->arena,
+                          "the request to the UserInfo endpoint failed: %s",
+                          why));
+    }
+}
+
+static bool needs_user_info(const struct flow *f)
+{
+    return f->why == NULL && f->person.groups.size == 0 &&
+           f->settings->groups_claim[0] != '\0' &&
+           f->endpoints.user_info[0] != '\0' && f->access_token != NULL;
+}
+
+static void request_user_info(struct flow *f)
+{
+    f->get =
+        (struct https_get){.cb = on_user_info,
+                           .authorization = arena_printf(
+                               &f->call->arena, "Bearer %s", f->access_token)};
+    request_begin(f, f->endpoints.user_info, LIMIT_OIDC_RESPONSE);
+}
+
 static void begin_check(struct rest_call *call);
 
 static void await_key(struct rest_call *call)
@@ -376,18 +448,10 @@ static void token_checked(struct rest_call *call)
         jws_wait_missed(&f->key_wait, f->provider->keys,
                         env_now_ms(call->shard->env))) {
         await_key(call);
-    } else if (f->why != NULL) {
-        fail(f, f->get.status >= 500 ? FAILED_UNAVAILABLE : FAILED_REJECTED,
-             f->why);
-    } else if (!rest_oidc_session_begin(call, &f->key, &f->person)) {
-        fail(f, FAILED_GROUPS,
-             arena_printf(&call->arena,
-                          "roles name more groups of %.200s than fit into the "
-                          "session cookie",
-                          f->person.user));
+    } else if (needs_user_info(f)) {
+        request_user_info(f);
     } else {
-        log_login(f);
-        redirect_to_console(f, "");
+        begin_session(call);
     }
 }
 
@@ -413,8 +477,7 @@ static void on_token_response(struct https_get *get, const void *data,
                           "the request to the token endpoint failed: %s", why));
         return;
     }
-    f->response = (struct wire_str){
-        size > 0 ? arena_copy(&call->arena, data, size) : "", (int32_t)size};
+    keep_response(f, data, size);
     begin_check(call);
 }
 

@@ -181,6 +181,7 @@ static const char *const keeping_broker_keys[] = {
     "http.max.connections",
     "http.request.max.bytes",
     "http.security.listener",
+    "http.session.secret",
     "inter.broker.listener.name",
     "io.uring.enable",
     "leader.demotion.enable",

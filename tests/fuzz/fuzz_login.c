@@ -212,7 +212,10 @@ static void read_oidc(const struct fuzz_in *in)
     if (oidc_discovery_read(&s, in->p, in->left, &endpoints, &arena) == NULL) {
         FUZZ_CHECK(strncmp(endpoints.token, "https://", 8) == 0);
     }
-    (void)oidc_token_response_read(200, in->p, in->left, &why, &arena);
+    (void)oidc_token_response_read(200, in->p, in->left, &why, &why, &arena);
+    person = (struct oidc_person){.display_name = "", .subject = "a"};
+    (void)oidc_user_info_read(&s, in->p, in->left, &person, &arena);
+    FUZZ_CHECK(name_list_is_valid(person.groups));
     FUZZ_CHECK(!oidc_login_read(&key, text, "", NOW_MS, &login, &arena));
     FUZZ_CHECK(!oidc_session_read(&key, text, &session, &arena));
     jwt_put_token(&b, &issuer, NULL, text);

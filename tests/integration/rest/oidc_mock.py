@@ -15,6 +15,7 @@ from tokens import base64url
 
 CLIENT_ID = "console"
 CLIENT_SECRET = "open+sesame:%"
+ACCESS_TOKEN = "the-access-token"
 
 
 class MockHandler(Handler):
@@ -25,6 +26,10 @@ class MockHandler(Handler):
 
     def do_GET(self) -> None:
         url = self.server.url
+        if self.path == "/userinfo":
+            is_valid = self.headers["Authorization"] == f"Bearer {ACCESS_TOKEN}"
+            self.send(*(self.server.user_info if is_valid else (401, {})))
+            return
         if self.path != "/realm/.well-known/openid-configuration" or not self.server.available:
             super().do_GET()
             return
@@ -32,6 +37,7 @@ class MockHandler(Handler):
             "issuer": f"{url}/realm",
             "authorization_endpoint": f"{url}/authorize",
             "token_endpoint": f"{url}/token",
+            "userinfo_endpoint": f"{url}/userinfo",
             "jwks_uri": f"{url}/realm/keys",
             "authorization_response_iss_parameter_supported": True,
         }
@@ -51,7 +57,7 @@ class MockHandler(Handler):
         elif request["redirect_uri"] != form["redirect_uri"]:
             self.send(400, {"error": form["code"]})
         else:
-            self.send(200, {"access_token": "unused", "token_type": "Bearer", "id_token": token})
+            self.send(200, {"access_token": ACCESS_TOKEN, "id_token": token})
 
 
 class MockProvider(Provider):
@@ -59,7 +65,8 @@ class MockProvider(Provider):
         super().__init__(folder, authority)
         self.RequestHandlerClass = MockHandler
         self.codes: dict[str, tuple[dict[str, str], str]] = {}
-        self.secrets = [CLIENT_SECRET]  # that no log may contain
+        self.secrets = [CLIENT_SECRET, ACCESS_TOKEN]  # that no log may contain
+        self.user_info: tuple[int, object] = 404, {}
         self.token_requests = 0
 
     def authorize(self, url: str, alg: str = "RS256", **changes: Any) -> dict[str, str]:

@@ -1,11 +1,12 @@
 """The console's single sign-on, with a mock provider and without a browser."""
 
+import signal
 import time
 from http.cookies import SimpleCookie
 from urllib.parse import parse_qs, urlsplit
 
 import pytest
-from harness import capture, comes_to, until
+from harness import capture, comes_to, run, until
 from oidc_mock import CLIENT_ID, CLIENT_SECRET, MockProvider
 from rest_cluster import create, error_event, follow, ok
 from stores import Authority
@@ -164,6 +165,41 @@ def test_a_login_is_valid_on_every_broker(browser):
     assert (browser.session()["user"], browser.session()["oidc_session_ended"]) == (None, False)
 
 
+def test_the_session_cookie_has_the_path_that_its_client_uses(browser):
+    browser.log_in()
+    assert browser.cookies[SESSION]["path"] == "/kafka"
+    password = {"username": "root", "password": "pw"}
+    for headers, path in ({"Origin": ORIGIN}, "/kafka"), ({}, "/"):
+        ok(browser.send("POST", "/session", headers=headers, json=password))
+        assert browser.cookies[SESSION]["path"] == path
+    logout = browser.send("DELETE", "/session", headers={"Origin": ORIGIN})
+    removed = [SimpleCookie(line)[SESSION] for line in logout.headers.get_list("set-cookie")]
+    assert [(c["path"], c["max-age"]) for c in removed] == [("/kafka", "0"), ("/", "0")]
+
+
+def test_groups_come_from_user_info_if_the_token_has_none(browser, provider, root, monkeypatch):
+    add(root, member("from-info", "info"), member("from-token", "token"))
+    monkeypatch.setattr(provider, "user_info", (200, {"sub": "ann", "groups": ["info"]}))
+    browser.log_in()
+    assert browser.session()["roles"] == ["from-info"]
+    browser.log_in(groups=["token"])
+    assert browser.session()["roles"] == ["from-token"]
+
+
+@pytest.mark.parametrize(
+    ("response", "kind", "reason"),
+    [
+        ((200, {"sub": "bob", "groups": ["info"]}), "rejected", "another subject"),
+        ((200, {"sub": "ann", "groups": [1]}), "rejected", "not a string or a list"),
+        ((503, {}), "unavailable", "UserInfo endpoint failed"),
+        ((429, {}), "unavailable", "UserInfo endpoint failed"),
+    ],
+)
+def test_unknown_groups_deny_the_login(browser, provider, monkeypatch, response, kind, reason):
+    monkeypatch.setattr(provider, "user_info", response)
+    browser.assert_denied(browser.authorize, kind, reason)
+
+
 def test_a_person_named_like_a_super_user_gets_nothing(browser):
     browser.log_in(sub="root")
     assert browser.session()["user"] == "oidc:root"
@@ -288,6 +324,34 @@ def test_named_groups_that_do_not_fit_deny_the_login(browser, root):
     browser.log_in(groups=groups[:65], sub="s" * 43, name="n" * 40)
     browser.cookies.clear()
     browser.assert_denied(lambda: browser.authorize(groups=groups), "groups", "than fit into")
+
+
+def test_a_fork_and_each_new_secret_end_the_sessions(build, first_port, provider):
+    settings = "sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512", *provider.settings
+    with two_listeners(build, 1, first_port + 800, "SASL_PLAINTEXT", *settings) as cluster:
+        cluster.call("user create root", stdin=b"pw")
+        cluster.http_ports *= 2  # a login ends on the second broker
+        person, root = Browser(cluster, provider), Browser(cluster, provider)
+
+        def users_after(*defines, fork=False):
+            comes_to(lambda: person.begin().status_code, lambda status: status == 200)
+            person.log_in()
+            ok(root.send("POST", "/session", json={"username": "root", "password": "pw"}))
+            cluster.end(1, signal.SIGTERM)
+            if fork:
+                data = f"log.dirs={cluster.path(1, 'data')}"
+                run([cluster.binary, "cluster", "fork", "staging", "--yes", "-D", data])
+            cluster.restart(1, *defines)
+            cluster.wait_ready(1)
+            return person.session()["user"], root.session()["user"]
+
+        two = "http.session.secret=two"
+        with person.http, root.http:
+            assert users_after() == ("oidc:ann", "root")
+            assert users_after(fork=True) == (None, None)
+            assert users_after("http.session.secret=one") == (None, None)
+            assert users_after(two) == (None, None)
+            assert users_after(two, "console.oidc.client.secret=new") == (None, "root")
 
 
 @pytest.mark.parametrize("flags", [[], ["--check"]])

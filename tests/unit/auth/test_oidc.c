@@ -123,12 +123,16 @@ START_TEST(test_settings__are_checked)
 
 START_TEST(test_origin__needs_scheme_host_and_port)
 {
-    ck_assert(oidc_is_console_origin(&settings, "https://F.example"));
-    ck_assert(oidc_is_console_origin(&settings, "https://f.example:443"));
-    ck_assert(!oidc_is_console_origin(&settings, "http://f.example:443"));
-    ck_assert(!oidc_is_console_origin(&settings, "https://f.example:444"));
-    ck_assert(!oidc_is_console_origin(&settings, "https://f.example.example"));
-    ck_assert(!oidc_is_console_origin(&settings, "null"));
+    ck_assert(oidc_is_same_origin(settings.console_url, "https://F.example"));
+    ck_assert(
+        oidc_is_same_origin(settings.console_url, "https://f.example:443"));
+    ck_assert(
+        !oidc_is_same_origin(settings.console_url, "http://f.example:443"));
+    ck_assert(
+        !oidc_is_same_origin(settings.console_url, "https://f.example:444"));
+    ck_assert(!oidc_is_same_origin(settings.console_url,
+                                   "https://f.example.example"));
+    ck_assert(!oidc_is_same_origin(settings.console_url, "null"));
 }
 
 /* ---- messages ------------------------------------------------------------ */
@@ -234,7 +238,10 @@ static const struct change tokens[] = {
     {"{'iss':null}", "issuer"},
     {"{'aud':'other'}", "audience"},
     {"{'aud':null}", "audience"},
-    {"{'aud':['console','other'],'azp':'console'}", "audience"},
+    {"{'aud':['other','console'],'azp':'console'}", NULL},
+    {"{'aud':['console','other']}", "no azp"},
+    {"{'aud':['console','other'],'azp':'other'}", "azp is not"},
+    {"{'aud':['one','other'],'azp':'console'}", "audience"},
     {"{'azp':'other'}", "azp"},
     {"{'nonce':'M'}", "nonce"},
     {"{'nonce':null}", "nonce"},
@@ -317,7 +324,8 @@ START_TEST(test_session_cookie__notices_dropped_groups_and_changes)
     for (int i = 0; i < 300; i++) {
         name_list_append(&all, group(i));
     }
-    const struct oidc_person person = {"oidc:a", "Ann", name_list_of(&all)};
+    const struct oidc_person person = {"oidc:a", "Ann", "a",
+                                       name_list_of(&all)};
     oidc_session_init(&written, &person, (struct name_list){"team-7", 7});
     written.digest = 5;
     char *cookie =

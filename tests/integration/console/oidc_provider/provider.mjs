@@ -14,7 +14,6 @@ const provider = new Provider(`http://localhost:${port}`, {
   cookies: { keys: [randomUUID()] },
   pkce: { required: () => true },
   claims: { openid: ["sub"], profile: ["name", "groups"] },
-  conformIdTokenClaims: false,
   findAccount: (_, sub) => ({
     accountId: sub,
     claims: () => ({ sub, name: `Person ${sub}`, groups: sub === "nobody" ? [] : groups }),
