@@ -19,6 +19,7 @@
 #include "base/log/log.h"
 #include "jepsen/support/random.h"
 #include "tests/sim/sim_http.h"
+#include "tests/sim/sim_crowded.h"
 #include "tests/sim/sim_impl.h"
 
 #define TURN_COST_NS (1 * SIM_US)    /* so that no loop stands still in time */
@@ -297,6 +298,16 @@ static int64_t op_wall_ms(const struct env *env)
            sim_env_of(env)->node->wall_offset_ms;
 }
 
+void sim_node_make_crowded(struct sim_node *node)
+{
+    node->is_crowded = true;
+}
+
+static bool op_is_crowded(const struct env *env)
+{
+    return sim_env_of(env)->node->is_crowded;
+}
+
 static bool op_is_current(const struct env *env)
 {
     const struct sim_env *current = sim_env_of(env)->node->sim->current;
@@ -547,6 +558,7 @@ static const struct env_ops sim_ops = {
     .wall_ms = op_wall_ms,
     .fatal = op_fatal,
     .is_current = op_is_current,
+    .is_crowded = op_is_crowded,
     .timers_changed = op_timers_changed,
     .deferred = op_deferred,
     .calling_loop = op_calling_loop,

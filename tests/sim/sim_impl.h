@@ -79,6 +79,7 @@ struct sim_node {
     unsigned n_shards;
     unsigned incarnation;
     unsigned starts;
+    bool is_crowded;
     bool up;
     bool host_up; /* while the node is down: refuses instead of silence */
     bool crash_wanted;

@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/env/env_impl.h"
 #include "base/env/loop/work_budget.h"
 #include "base/mem.h"
 #include "net/limits.h"
@@ -15,6 +14,7 @@
 #include "schema/header.h"
 #include "schema/heartbeat.h"
 #include "schema/list_groups.h"
+#include "tests/sim/sim_crowded.h"
 #include "tests/sim/sim_env.h"
 #include "tests/unit/net/connections_probe.h"
 
@@ -436,28 +436,13 @@ static void act_quiet(struct client *c)
     send_request(c, API_HEARTBEAT);
 }
 
-static bool always_crowded(const struct env *env)
-{
-    (void)env;
-    return true;
-}
-
-static void call_become_crowded(struct env *env, void *arg)
-{
-    static struct env_ops ops;
-    (void)arg;
-    ops = *env->ops;
-    ops.is_crowded = always_crowded;
-    env->ops = &ops;
-}
-
 START_TEST(test_memory__a_full_broker_closes_few_idle_connections)
 {
     producer_act = act_quiet;
     start_world(boot_producers);
     run_ms(2 * LIMIT_CONNECTION_IDLE_MS);
     ck_assert_uint_eq(n_gone(), 0);
-    sim_node_call(server, 0, call_become_crowded, NULL);
+    sim_node_make_crowded(server);
     run_ms(3000);
     ck_assert_uint_gt(n_gone(), 0);
     ck_assert_uint_le(n_gone(), BAD / 10);
