@@ -20,7 +20,6 @@ static enum err run_compare(struct env_file *file,
     enum err e = env_file_size(file, &size);
     /* Read from the disk: after a failed fsync, the page cache has bytes that
      * the disk lacks. */
-    /* A failed fsync leaves pages in the cache that are not on the disk. */
     env_file_evict(file, run->from, run->to - run->from);
     while (e == ERR_OK && at < run->to && run->to <= size) {
         size_t wanted = (size_t)wal_min(run->to - at, READ_BYTES), got = 0;
