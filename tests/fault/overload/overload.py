@@ -35,8 +35,7 @@ MB = 1_000_000
 TOPIC, PARTITIONS = "flood", 24
 RECORD_BYTES = 2000
 RAMP, RAMP_S = (0.5, 0.7, 0.9), 15  # shares of the volume's rate that find the maximum
-LIGHT_PAUSE_S = 0.05
-LIGHT_P999_S, LIGHT_LIMIT_S = 2, 5
+LIGHT_PAUSE_S, LIGHT_LIMIT_S = 0.05, 2
 RECOVERY_S, NORMAL_S = 10, 0.25
 
 
@@ -134,8 +133,7 @@ class Overload:
         row = (f"{rate:.1f} MB/s; the light producer waited up to {longest:.1f} s,"
                f" and {p999:.1f} s at the 99.9th percentile;"
                f" {moved} leaders moved; {self.cluster.demotions()} demotions")
-        expect(self.args.short or (rate >= 0.9 * self.maximum and p999 <= LIGHT_P999_S and
-                                   longest <= LIGHT_LIMIT_S and
+        expect(self.args.short or (rate >= 0.9 * self.maximum and longest <= LIGHT_LIMIT_S and
                                    moved == self.cluster.demotions() == 0), row)
         return row
 
