@@ -503,11 +503,17 @@ static bool waits_for_pieces(const struct connection *c)
            c->waiting->prev->rq.in_pieces;
 }
 
+/* The same for a Produce that waits for its turn, the window or memory. */
+static bool has_waiting_produce(const struct connection *c)
+{
+    return c->waiting != NULL && c->waiting->rq.api_key == API_PRODUCE;
+}
+
 static bool has_room(const struct connection *c)
 {
     return c->n_slots < LIMIT_REQUESTS_IN_FLIGHT &&
            c->out_bytes < LIMIT_CONNECTION_OUTPUT && !waits_for_pieces(c) &&
-           !connection_window_is_full(c);
+           !has_waiting_produce(c);
 }
 
 static bool is_muted(const struct connection *c)

@@ -239,8 +239,6 @@ void connection_add_request(struct connection *c, uint8_t *frame, size_t size,
 /* Closes when everything before it is answered. */
 void connection_add_close(struct connection *c, const char *why);
 void connection_begin_requests(struct connection *c);
-/* Whether its next request is a Produce that its window does not admit. */
-bool connection_window_is_full(const struct connection *c);
 /* Counts what the handler has allocated, and `more` bytes in advance. */
 void slot_charge(struct slot *s, size_t more);
 void connection_turn_soon(struct connection *c);

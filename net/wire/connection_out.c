@@ -182,7 +182,7 @@ static void slot_begun(struct request *rq)
     }
 }
 
-bool connection_window_is_full(const struct connection *c)
+static bool window_is_full(const struct connection *c)
 {
     const struct slot *s = c->waiting;
     return s != NULL && s->rq.api_key == API_PRODUCE &&
@@ -211,8 +211,7 @@ static void produce_begun(struct slot *s)
 
 static bool may_begin(const struct connection *c, const struct slot *s)
 {
-    if ((s != c->slots && s->prev->rq.in_pieces) ||
-        connection_window_is_full(c)) {
+    if ((s != c->slots && s->prev->rq.in_pieces) || window_is_full(c)) {
         return false;
     }
     if (c->no_more || c->muted || c->n_begun >= LIMIT_REQUESTS_IN_FLIGHT ||

@@ -411,10 +411,26 @@ START_TEST(test_memory__waiting_producers_stop_the_reading)
 }
 END_TEST
 
+/* A producer with acks=0 does not wait for its request to begin. */
+static void act_produce_and_close(struct client *c)
+{
+    if (c->n_sent == 3) {
+        env_stream_close(c->stream);
+        return;
+    }
+    if (c->n_sent == 2) { /* the simulator reports an end even while paused */
+        send_bytes(c, "", 1);
+        c->n_sent++;
+    } else {
+        act_produce(c);
+    }
+    env_timer_start(&c->timer, 500);
+}
+
 START_TEST(test_memory__few_wide_produce_requests_are_in_progress)
 {
     const size_t memory = 128 << 20;
-    producer_act = act_produce;
+    producer_act = _i == 0 ? act_produce : act_produce_and_close;
     decoded_bytes = 10 * PRODUCE_BYTES;
     start_world_with(boot_producers, memory);
     run_ms(3000);
@@ -425,7 +441,7 @@ START_TEST(test_memory__few_wide_produce_requests_are_in_progress)
         sim_node_call(server, 0, call_end_produce, gathered[i]);
         run_ms(50);
     }
-    ck_assert_uint_eq(n_gone(), 0);
+    ck_assert_uint_eq(connections_count(all), _i == 0 ? BAD : 0);
     decoded_bytes = 0;
     sim_free(sim);
 }
@@ -676,7 +692,8 @@ int main(void)
     tcase_add_test(tc, test_memory__halves_stop_nobody);
     tcase_add_loop_test(tc, test_memory__waiting_producers_stop_the_reading, 0,
                         2);
-    tcase_add_test(tc, test_memory__few_wide_produce_requests_are_in_progress);
+    tcase_add_loop_test(
+        tc, test_memory__few_wide_produce_requests_are_in_progress, 0, 2);
     tcase_add_test(tc, test_memory__a_full_broker_closes_few_idle_connections);
     tcase_add_test(tc, test_memory__answers_that_nobody_takes);
     tcase_add_test(tc, test_memory__long_answers_for_who_takes_them);
