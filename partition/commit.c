@@ -99,7 +99,7 @@ static void on_appended(void *sm, const struct group_entry *entry)
     if (entry->type == ENTRY_DATA) {
         append_batch(p, entry, e);
         if (p->group == NULL || group_entry_is_stored(p->group, entry->index)) {
-            bypass_recovered(p, entry->index, e);
+            bypass_recovered(p, entry, e);
         }
     } else if (entry->type == ENTRY_CONTROL &&
                control_is_roll(entry->payload, entry->size)) {

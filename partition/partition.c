@@ -217,6 +217,7 @@ static void partition_free(struct partition *p)
     epochs_free(&p->log.epochs);
     tier_list_free(&p->tier.list);
     flush_free(&p->flush);
+    bypass_reset(&p->bypass);
     load_copy_free(p->stored.loaded);
     producers_free(p->producers);
     share_free(p);

@@ -39,6 +39,13 @@ enum entry_type {
     ENTRY_CONTROL = 4 /* state machine's own, takes no Kafka offset */
 };
 
+/* The bytes of a payload that the WAL is known to hold. The state machine's
+ * file may have the only copy of the others (bypass_run.h). */
+struct logged_part {
+    uint16_t head_bytes, tail_bytes;
+    bool is_whole;
+};
+
 /* A view of an entry that lies in the log buffer. Valid until control returns
  * to the loop, longer with log_chunk_ref(chunk). */
 struct log_chunk;
@@ -50,6 +57,7 @@ struct group_entry {
     uint32_t size; /* bytes of payload */
     uint32_t crc;  /* crc32c of payload */
     struct log_chunk *chunk;
+    struct logged_part logged;
 };
 void log_chunk_ref(struct log_chunk *chunk);
 void log_chunk_unref(struct log_chunk *chunk);

@@ -15,7 +15,7 @@ void page_cache_choose_writes(struct partition *p)
 {
     ASSERT(!files_in_use(&p->files, FILES_APPEND));
     /* A flush that compares blocks with the disk must not read the cache. */
-    bool compares = bypass_prewritten(&p->bypass)->unverified_end >
+    bool compares = prewritten_unverified_end(bypass_prewritten(&p->bypass)) >
                     flush_state(&p->flush)->position;
     p->cache.writes = !p->shard->options.direct_writes && !compares &&
                       (partition_role(p).is_leader ||

@@ -26,6 +26,56 @@ uint64_t prewritten_bytes(const struct prewritten *p, uint64_t position,
     return sum;
 }
 
+void prewritten_copy(struct prewritten *to, const struct prewritten *from)
+{
+    size_t size = from->n_unverified * sizeof *from->unverified;
+    *to = *from;
+    to->unverified =
+        size > 0 ? memcpy(mem_alloc(size), from->unverified, size) : NULL;
+}
+
+void prewritten_free(struct prewritten *p)
+{
+    mem_free(p->unverified);
+    *p = (struct prewritten){0};
+}
+
+void prewritten_add_unverified(struct prewritten *p, struct byte_range range)
+{
+    uint32_t n = p->n_unverified;
+    ASSERT(range.from < range.to);
+    ASSERT(n == 0 || range.from >= p->unverified[n - 1].from);
+    /* Merge two ranges unless a whole block is between them. */
+    if (n > 0 &&
+        range.from / BLOCK <= (p->unverified[n - 1].to - 1) / BLOCK + 1) {
+        if (range.to > p->unverified[n - 1].to) {
+            p->unverified[n - 1].to = range.to;
+        }
+        return;
+    }
+    if ((n & (n - 1)) == 0) { /* the capacity is a power of two */
+        size_t capacity = n > 0 ? 2 * (size_t)n : 1;
+        p->unverified = mem_realloc(p->unverified, capacity * sizeof range);
+    }
+    p->unverified[p->n_unverified++] = range;
+}
+
+/* Whether the `size` bytes at `position` overlap an unverified range. */
+static bool is_unverified(const struct prewritten *p, uint64_t position,
+                          uint64_t size)
+{
+    uint32_t low = 0, high = p->n_unverified;
+    while (low < high) {
+        uint32_t middle = low + (high - low) / 2;
+        if (p->unverified[middle].to <= position) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low < p->n_unverified && p->unverified[low].from < position + size;
+}
+
 static bool is_prewritten(const struct block_writer *w, size_t at, size_t size)
 {
     return prewritten_bytes(&w->prewritten, w->from + at, size) == size;
@@ -46,7 +96,7 @@ void block_writer_start(struct block_writer *w, struct env_file *file,
 }
 
 /* The bytes that the file now has where the staging buffer will be written.
- * Empty unless that range is unverified. */
+ * Empty unless some of them are unverified. */
 struct on_disk {
     uint8_t *data;
     size_t size;
@@ -55,7 +105,7 @@ struct on_disk {
 static struct on_disk on_disk_read(struct block_writer *w, size_t size)
 {
     struct on_disk old = {0};
-    if (w->from >= w->prewritten.unverified_end) {
+    if (!is_unverified(&w->prewritten, w->from, size)) {
         return old;
     }
     /* Fsync even if nothing is rewritten: the bytes may not be durable yet. */
@@ -77,6 +127,7 @@ static bool block_is_there(const struct block_writer *w,
     size_t size = least(BLOCK, w->fill - at);
     return is_prewritten(w, at, size) ||
            (old->data != NULL && at + size <= old->size &&
+            is_unverified(&w->prewritten, w->from + at, BLOCK) &&
             memcmp(old->data + at, w->stage + at, size) == 0);
 }
 

@@ -18,10 +18,23 @@ struct prewritten {
         uint64_t from, to;
     } ranges[PREWRITTEN_RANGES_MAX];
     uint32_t n_ranges;
-    /* Below this position, a block outside the ranges is read and compared
-     * before it is rewritten. */
-    uint64_t unverified_end;
+    /* Ascending byte ranges that may be the only copy of their batches. A block
+     * with such bytes is rewritten only if it differs. Other blocks are always
+     * written, because after a failed fsync they can match and yet be lost. */
+    struct byte_range *unverified;
+    uint32_t n_unverified;
 };
+
+void prewritten_copy(struct prewritten *to, const struct prewritten *from);
+/* Frees the memory, and leaves no ranges. */
+void prewritten_free(struct prewritten *p);
+/* Adds an unverified range, which must not start before the last one. */
+void prewritten_add_unverified(struct prewritten *p, struct byte_range range);
+
+static inline uint64_t prewritten_unverified_end(const struct prewritten *p)
+{
+    return p->n_unverified > 0 ? p->unverified[p->n_unverified - 1].to : 0;
+}
 
 /* How many of the `size` bytes at `position` are in the ranges. */
 uint64_t prewritten_bytes(const struct prewritten *p, uint64_t position,
@@ -38,7 +51,7 @@ struct block_writer {
 };
 
 /* The caller loads the partial block before `position` into the stage.
- * `prewritten` may be NULL. */
+ * `prewritten` may be NULL, and must outlive the writer. */
 void block_writer_start(struct block_writer *w, struct env_file *file,
                         uint8_t *stage, uint64_t position,
                         const struct prewritten *prewritten);

@@ -607,7 +607,7 @@ bool settle_begin(void *sm, struct settle_job *job)
     }
     s->stable = partition_last_stable(p);
     s->tells_stable = group_level(p->group) >= LEVEL_TRANSACTIONS;
-    s->prewritten = *bypass_prewritten(&p->bypass);
+    prewritten_copy(&s->prewritten, bypass_prewritten(&p->bypass));
     page_cache_choose_writes(p); /* no flush begins while runs are written */
     s->cached = page_cache_takes_writes(&p->cache);
     plan_entries(p, s);
@@ -768,6 +768,7 @@ void settle_end(void *sm, struct settle_job *job)
     recycle_flush_ended(p, s);
     mem_free(s->entries);
     mem_free(s->closed);
+    prewritten_free(&s->prewritten);
     buffer_free(&s->snapshot);
     epochs_free(&c->epochs);
     tier_list_free(&c->tier);

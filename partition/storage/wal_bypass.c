@@ -65,14 +65,22 @@ static uint64_t ranges_end(const struct prewritten *w)
     return w->n_ranges > 0 ? w->ranges[w->n_ranges - 1].to : 0;
 }
 
+/* Returns how many of the `n` ranges are left. */
+static uint32_t list_cut(struct byte_range *ranges, uint32_t n, uint64_t end)
+{
+    while (n > 0 && ranges[n - 1].from >= end) {
+        n--;
+    }
+    if (n > 0 && ranges[n - 1].to > end) {
+        ranges[n - 1].to = end;
+    }
+    return n;
+}
+
 static void ranges_cut(struct prewritten *w, uint64_t end)
 {
-    while (w->n_ranges > 0 && w->ranges[w->n_ranges - 1].from >= end) {
-        w->n_ranges--;
-    }
-    if (w->n_ranges > 0 && w->ranges[w->n_ranges - 1].to > end) {
-        w->ranges[w->n_ranges - 1].to = end;
-    }
+    w->n_ranges = list_cut(w->ranges, w->n_ranges, end);
+    w->n_unverified = list_cut(w->unverified, w->n_unverified, end);
 }
 
 /* ---- planning a run ------------------------------------------------------ */
@@ -201,24 +209,37 @@ void bypass_flush_ended(struct partition *p)
         w->n_ranges--;
         memmove(w->ranges, w->ranges + 1, w->n_ranges * sizeof w->ranges[0]);
     }
+    if (prewritten_unverified_end(w) <= flush_state(&p->flush)->position) {
+        mem_free(w->unverified);
+        w->unverified = NULL;
+        w->n_unverified = 0;
+    }
 }
 
-void bypass_recovered(struct partition *p, log_index index,
+void bypass_recovered(struct partition *p, const struct group_entry *entry,
                       const struct log_entry *e)
 {
-    uint64_t end = position_of(p, e->bytes) + e->size;
+    uint64_t start = position_of(p, e->bytes), end = start + e->size;
+    struct byte_range unlogged = {start + entry->logged.head_bytes,
+                                  end - entry->logged.tail_bytes};
     if (flush_state(&p->flush)->position > 0 && e->size >= ENV_BLOCK_SIZE &&
         block_floor(end) <= p->bypass.file_bytes && !p->bypass.paused &&
         !roll_is_pending(p)) {
-        p->bypass.last = index;
+        p->bypass.last = entry->index;
         p->bypass.end = most(p->bypass.end, end);
-        p->bypass.prewritten.unverified_end = p->bypass.end;
+        if (!entry->logged.is_whole && unlogged.from < unlogged.to) {
+            prewritten_add_unverified(&p->bypass.prewritten, unlogged);
+        }
     }
 }
 
 void bypass_invalidate(struct partition *p)
 {
-    p->bypass.prewritten = (struct prewritten){.unverified_end = p->bypass.end};
+    struct prewritten *w = &p->bypass.prewritten;
+    for (uint32_t i = 0; i < w->n_ranges; i++) {
+        prewritten_add_unverified(w, w->ranges[i]);
+    }
+    w->n_ranges = 0;
 }
 
 void bypass_truncated(struct partition *p, log_index first)

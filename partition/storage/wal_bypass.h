@@ -43,11 +43,13 @@ static inline bool bypass_is_wanted(const struct bypass *b)
 
 static inline void bypass_reset(struct bypass *b)
 {
+    prewritten_free(&b->prewritten);
     *b = (struct bypass){0};
 }
 
 static inline void bypass_segment_changed(struct bypass *b)
 {
+    prewritten_free(&b->prewritten);
     *b = (struct bypass){.wanted = b->wanted};
 }
 
@@ -64,7 +66,7 @@ void bypass_flush_begins(struct partition *p, bool may_end_segment);
 void bypass_flush_ended(struct partition *p);
 /* Called for an entry that recovery found in the WAL. The entry's bytes may
  * already be in the segment. */
-void bypass_recovered(struct partition *p, log_index index,
+void bypass_recovered(struct partition *p, const struct group_entry *entry,
                       const struct log_entry *e);
 /* Makes the next flush verify the batches that bypassed the WAL, because a
  * transfer may overwrite them. */

@@ -55,6 +55,7 @@ void entry_table_push(struct entry_table *table, uint64_t term,
     slot->term = term;
     slot->bytes_before = table->bytes;
     slot->place = *place;
+    slot->logged = (struct logged_part){0};
     slot->type = (uint8_t)type;
     table->bytes += place->size;
     table->count++;

@@ -21,7 +21,8 @@ struct entry_slot {
     uint64_t term;
     uint64_t bytes_before; /* payload of all earlier ones in this incarnation */
     struct wal_place place;
-    uint8_t type; /* enum entry_type */
+    struct logged_part logged; /* set by recovery */
+    uint8_t type;              /* enum entry_type */
 };
 
 /* The window: a ring of slots for the indexes first .. first + count - 1. */

@@ -81,6 +81,7 @@ void group_view(const struct group *g, uint64_t index, struct group_entry *out)
     out->size = slot->place.size;
     out->crc = slot->place.crc;
     out->chunk = slot->place.chunk;
+    out->logged = slot->logged;
 }
 
 static void config_from_slot(const struct entry_slot *slot, uint64_t index,

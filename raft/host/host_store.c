@@ -338,6 +338,7 @@ static enum err recover_entries(struct group *g, struct wal_recovered_group *w)
 
         if (!group_recover_entry(g, e->index.v, e->term.v, e->type, &e->place))
             return ERR_CORRUPT;
+        entry_table_at(&g->table, e->index.v)->logged = e->logged;
         e->place.chunk = NULL; /* the group's now */
     }
     return ERR_OK;

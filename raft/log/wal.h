@@ -114,6 +114,7 @@ struct wal_recovered_entry {
     log_index index;
     raft_term_t term;
     enum entry_type type;
+    struct logged_part logged;
     struct wal_place place;
 };
 struct wal_recovered_group {

@@ -138,11 +138,11 @@ static uint8_t *frame_keep(struct replay *replay, const struct wal_file *file,
 static void replay_cut(struct replay *replay, struct replay_group *group,
                        uint64_t first);
 
-static enum err replay_entry(struct replay *replay, struct replay_group *group,
-                             struct wal_file *file,
-                             const struct wal_frame *frame,
-                             const uint8_t *bytes, uint64_t position)
+enum err replay_entry(struct replay *replay, struct wal_file *file,
+                      const struct wal_frame *frame, const uint8_t *bytes,
+                      uint64_t position, struct logged_part logged)
 {
+    struct replay_group *group = group_get(replay, &frame->group);
     if (frame->index == 0 || frame->term == 0) {
         return corrupt(replay, group, "an entry has an index or term of", 0);
     }
@@ -163,13 +163,14 @@ static enum err replay_entry(struct replay *replay, struct replay_group *group,
         if (slot->term.v < frame->term && replay->damaged) {
             /* the record of the truncation is among what is damaged */
             replay_cut(replay, group, frame->index);
-            return replay_entry(replay, group, file, frame, bytes, position);
+            return replay_entry(replay, file, frame, bytes, position, logged);
         }
         if (slot->term.v != frame->term) {
             return corrupt(replay, group,
                            "two terms without a truncation at index",
                            frame->index);
         }
+        slot->logged.is_whole = slot->logged.is_whole || logged.is_whole;
         wal_pin(pinned, NULL, file, slot->index);
         return ERR_OK;
     }
@@ -181,6 +182,7 @@ static enum err replay_entry(struct replay *replay, struct replay_group *group,
         .index = {frame->index},
         .term = {frame->term},
         .type = (enum entry_type)frame->entry_type,
+        .logged = logged,
         .place = {.payload = kept + WAL_FRAME_HEADER,
                   .size = frame->size,
                   .crc = frame->payload_crc,
@@ -289,7 +291,8 @@ enum err replay_frame(struct replay *replay, struct wal_file *file,
     struct replay_group *group = group_get(replay, &frame->group);
     switch (frame->type) {
         case WAL_FRAME_ENTRY:
-            return replay_entry(replay, group, file, frame, bytes, position);
+            return replay_entry(replay, file, frame, bytes, position,
+                                (struct logged_part){.is_whole = true});
         case WAL_FRAME_TRUNCATE:
             replay_cut(replay, group, frame->index);
             if ((frame->index == 1 || frame->term != 0) &&

@@ -57,6 +57,11 @@ struct replay {
 MUST_USE enum err replay_frame(struct replay *replay, struct wal_file *file,
                                const struct wal_frame *frame,
                                const uint8_t *bytes, uint64_t position);
+/* Like replay_frame, for an entry of which the WAL has only `logged`. */
+MUST_USE enum err replay_entry(struct replay *replay, struct wal_file *file,
+                               const struct wal_frame *frame,
+                               const uint8_t *bytes, uint64_t position,
+                               struct logged_part logged);
 /* Would the bytes of this entry be kept? False: it is settled. */
 bool replay_wants(struct replay *replay, const struct wal_frame *frame);
 /* A frame of which only the header is known: its payload is damaged. */

@@ -73,6 +73,7 @@ struct op {
     uint8_t *data; /* NULL: zeros */
     char *path, *to;
     bool durable;        /* a write that is its own sync */
+    bool cached;         /* written through an ENV_FILE_CACHED file */
     bool lost;           /* a sync of it failed: no later one covers it */
     bool mounted;        /* of OP_SYNC_ALL: of the other file system */
     struct sim_job *job; /* running; NULL: done */
@@ -1535,14 +1536,14 @@ static void device_image(const struct inode *inode, struct sim_image *out)
     sim_image_truncate(out, inode->seen.size);
 }
 
-/* Eviction reveals that the writes of a failed fsync are gone. */
+/* Eviction reveals that the cached writes of a failed fsync are gone. */
 void sim_file_evict(struct env_file *file, uint64_t offset, uint64_t size)
 {
     struct inode *inode = sim_file_of(file)->inode;
     mark_pages(inode, offset, size, 0);
     for (struct op *op = inode->first, *next; op != NULL; op = next) {
         next = op->inode_next;
-        if (op->lost && op->kind == OP_WRITE && op->job == NULL &&
+        if (op->lost && op->cached && op->job == NULL &&
             op->offset < offset + size && offset < op->offset + op->size) {
             op_free(disk_of(file->env), op);
             inode->stale = true;
@@ -1691,7 +1692,8 @@ enum err sim_file_pwritev(struct env_file *base, const struct iovec *iov,
     op->size = size;
     op->data = iov_gather(iov, n_iov, size);
     op->durable = durable;
-    mark_pages(file->inode, offset, size, (file->flags & ENV_FILE_CACHED) != 0);
+    op->cached = (file->flags & ENV_FILE_CACHED) != 0;
+    mark_pages(file->inode, offset, size, op->cached);
     sim_hash_add(disk->node->sim, crc32c((uint32_t)offset, op->data,
                                          op->data == NULL ? 0 : (size_t)size));
     file->inode->written_ms = env_machine_ms(base->env);

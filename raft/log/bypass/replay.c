@@ -65,7 +65,9 @@ enum err wal_bypass_replay(struct replay *replay, struct wal_file *file,
     if (e == ERR_OK) {
         whole.payload = data + WAL_FRAME_HEADER;
         wal_frame_write(data, &whole, file->generation, position);
-        e = replay_frame(replay, file, &whole, data, position);
+        e = replay_entry(replay, file, &whole, data, position,
+                         (struct logged_part){.head_bytes = entry.head_bytes,
+                                              .tail_bytes = entry.tail_bytes});
         wal_group_bypassed(wal_group_get(replay->wal, &frame->group),
                            (log_index){frame->index}, position);
     } else if (e == ERR_CORRUPT) {

@@ -21,19 +21,23 @@ static void begin(uint64_t seed, size_t value_bytes, int32_t segment_bytes)
     sim_run_for(sim, SIM_S);
 }
 
-static void end(void)
+static uint64_t corrupt_batches(const struct partition *p)
 {
     static const struct dump_ops ops = {.batch = whole_batch};
+    struct dump_summary sum;
+    ck_assert_int_eq(partition_dump(p->env, p->dir, &ops, NULL, &sum), ERR_OK);
+    return sum.damaged;
+}
+
+static void end(void)
+{
     ck_assert(produce_until(producer.n, 60));
     check_replicas();
     sim_run_for(sim, 3 * SIM_S);
     for (int i = 0; i < N; i++) {
-        struct dump_summary sum;
         struct partition *p = nodes[i].p;
         ck_assert_int_eq(flush_state(&p->flush)->next.v, producer.value);
-        ck_assert_int_eq(partition_dump(p->env, p->dir, &ops, NULL, &sum),
-                         ERR_OK);
-        ck_assert_uint_eq(sum.damaged, 0);
+        ck_assert_uint_eq(corrupt_batches(p), 0);
     }
     ck_assert_int_eq(storage_errors, 0);
     producer_end();
@@ -256,11 +260,7 @@ START_TEST(test_write_once__flush_during_a_run_that_fails)
     send_to(n, 1);
     sim_net_cut(sim, NULL, n->sim_node); /* keeps the batch uncommitted */
     sim_run_for(sim, 550 * SIM_MS);
-    struct dump_summary sum;
-    static const struct dump_ops ops = {.batch = whole_batch};
-    ck_assert_int_eq(partition_dump(n->p->env, n->p->dir, &ops, NULL, &sum),
-                     ERR_OK);
-    ck_assert_uint_eq(sum.damaged, 0);
+    ck_assert_uint_eq(corrupt_batches(n->p), 0);
     sim_net_heal_all(sim);
     end();
 }
@@ -280,6 +280,43 @@ START_TEST(test_write_once__no_space_for_a_run)
     sim_run_for(sim, SIM_S);
     crash(n, SIM_DROP_ALL);
     ck_assert(restart(n));
+    end();
+}
+END_TEST
+
+static void on_fatal(void *failed, struct sim_node *node, const char *line)
+{
+    (void)node;
+    (void)line;
+    *(bool *)failed = true;
+}
+
+static bool is_set(void *flag)
+{
+    return *(bool *)flag;
+}
+
+/* A flush's direct writes stay readable after its fsync has failed. The flush
+ * after the restart must write them again, also between bypassed batches. */
+START_TEST(test_write_once__a_failed_flush_is_written_again)
+{
+    bool failed = false;
+    begin(1, _i == 0 ? 5000 : 10000, 1 << 30);
+    struct node *n = &nodes[(leader() - nodes + 1) % N];
+    sim_on_fatal(sim, on_fatal, &failed);
+    for (int i = 0; i < 4; i++) {
+        ck_assert(produce_until(producer.n + 1, 10));
+    }
+    sim_run_for(sim, 20 * SIM_MS);
+    sim_disk_fail_nth(n->sim_node, SIM_DISK_SYNC, 1);
+    ck_assert(sim_run_while_not(sim, is_set, &failed, 10 * SIM_S));
+    n->p = NULL;
+    ck_assert(restart(n));
+    sim_run_for(sim, 10 * SIM_S);
+    ck_assert_int_eq(flush_state(&n->p->flush)->next.v, producer.value);
+    crash(n, SIM_DROP_ALL);
+    ck_assert(restart(n));
+    ck_assert_uint_eq(corrupt_batches(n->p), 0);
     end();
 }
 END_TEST
@@ -556,6 +593,8 @@ int main(void)
     tcase_add_test(tc, test_write_once__state_transfer_over_a_run);
     tcase_add_test(tc, test_write_once__a_shelved_log_needs_no_run);
     tcase_add_test(tc, test_write_once__no_space_for_a_run);
+    tcase_add_loop_test(tc, test_write_once__a_failed_flush_is_written_again, 0,
+                        2);
     tcase_add_test(tc, test_write_once__corruption_is_repaired);
     tcase_add_test(tc,
                    test_write_once__the_batch_before_a_hole_is_logged_in_full);
