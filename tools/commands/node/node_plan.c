@@ -22,9 +22,8 @@ struct planning {
     int32_t id;
     struct placement_broker *brokers;
     json_t *rows;
-    json_t
-        *named; /* an index of the only rows to plan; NULL: all are planned */
-    int factor; /* the target replication factor; 0: unchanged */
+    json_t *named; /* an index of the only rows to plan; NULL: all */
+    int factor;    /* the target replication factor; 0: unchanged */
 };
 
 static struct image_partition current_replicas(
