@@ -403,7 +403,7 @@ struct group_replica_state {
     replica_id id;
     node_id node;
     log_index match; /* 0: unknown */
-    bool caught_up;  /* in sync (raft/group/in_sync.h), and reachable */
+    bool caught_up;  /* in sync (raft/group/in_sync.h), and heard from */
     bool reachable;
     bool votes;
 };

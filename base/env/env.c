@@ -210,6 +210,11 @@ uint64_t env_writes_counted(const struct env *env)
     return env->writes_counted;
 }
 
+uint64_t env_bytes_counted(const struct env *env)
+{
+    return env->bytes_counted;
+}
+
 static bool counts_writes(const struct env *env, const char *path)
 {
     size_t length = strlen(path);
@@ -275,11 +280,14 @@ static enum err correct_file_time(struct env_file *file, enum err status)
 enum err env_file_pwritev(struct env_file *file, const struct iovec *iov,
                           int n_iov, uint64_t offset, bool durable)
 {
+    uint64_t bytes = 0;
     for (int i = 0; i < n_iov; i++) {
         io_slices_count(iov[i].iov_len);
+        bytes += iov[i].iov_len;
     }
     enum err e = env_file_ops(file->env, "file_pwritev")
                      ->file_pwritev(file, iov, n_iov, offset, durable);
+    file->env->bytes_counted += file->counts_writes && e == ERR_OK ? bytes : 0;
     return correct_file_time(file,
                              count_write(file->env, file->counts_writes, e));
 }

@@ -133,7 +133,7 @@ struct env {
         uint32_t crc; /* of the path */
     } counted_dirs[LIMIT_DATA_DIRS];
     _Atomic unsigned n_counted_dirs;
-    _Atomic uint64_t writes_counted;
+    _Atomic uint64_t writes_counted, bytes_counted;
 };
 struct env_file {
     struct env *env;

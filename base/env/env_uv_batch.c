@@ -65,6 +65,7 @@ static void ring_complete(struct env_file_op *op, int result)
 {
     if (result == (int)op->size) {
         op->status = ERR_OK;
+        op->file->env->bytes_counted += op->file->counts_writes ? op->size : 0;
     } else if (op->size == 0) {
         op->status = result == -ENOSPC ? ERR_NOSPACE : ERR_IO;
     } else {

@@ -28,6 +28,9 @@
 /* For this long after its own pause, a broker counts no failures of its peers:
  * they are probably as overloaded as it is. */
 #define OVERLOADED_MS 10000
+/* A saturated disk's writes take seconds, so its rate is averaged for longer.
+ */
+#define WRITTEN_MS 15000
 /* The padding of a report that tests a link with large packets. Too large for
  * one jumbo frame. */
 #define PROBE_BYTES 9000
@@ -54,6 +57,9 @@ struct fitness_monitor {
     /* Each shard's newest env_writes_counted, and the increase in this tick. */
     uint64_t writes_counted[BROKER_SHARDS_MAX], new_writes;
     uint64_t filled[BROKER_SHARDS_MAX], newly_filled; /* bytes of WAL files */
+    /* The same for the bytes written to segments and to the WAL. */
+    uint64_t bytes_counted[BROKER_SHARDS_MAX], new_bytes;
+    uint64_t recent_bytes;   /* fades over WRITTEN_MS */
     uint32_t overload_ticks; /* for so long it still counts as overloaded */
     /* For each directory, the counts of its device in the previous tick. */
     struct io_stats io[LIMIT_DATA_DIRS];
@@ -83,7 +89,7 @@ struct sample_post {
     struct broker_shard *shard;
     struct wal_sample wal;
     uint64_t filled;
-    uint64_t writes_counted;
+    uint64_t writes_counted, bytes_counted;
     struct wait_input waits;
     int n_links;
     struct link_sample links[LIMIT_BROKERS];
@@ -99,6 +105,11 @@ static void sample_arrived(struct env_post *post)
         uint64_t *counted = &m->writes_counted[sample->shard->index];
         m->new_writes += sample->writes_counted - *counted;
         *counted = sample->writes_counted;
+        counted = &m->bytes_counted[sample->shard->index];
+        m->new_bytes += sample->bytes_counted > *counted
+                            ? sample->bytes_counted - *counted
+                            : 0;
+        *counted = sample->bytes_counted;
         uint64_t *filled = &m->filled[sample->shard->index];
         m->newly_filled +=
             sample->filled > *filled ? sample->filled - *filled : 0;
@@ -160,6 +171,8 @@ void fitness_sample(struct broker_shard *s)
     sample->shard = s;
     sample->wal = raft_host_sample_wal(s->host);
     sample->writes_counted = env_writes_counted(s->env);
+    sample->bytes_counted =
+        env_bytes_counted(s->env) + raft_host_sample_wal_bytes(s->host);
     sample->filled = raft_host_sample_filled(s->host);
     sample_waits(s, &sample->waits);
     sample->n_links =
@@ -356,6 +369,11 @@ static void measure_load(struct fitness_monitor *m, struct wait_input *in,
     m->newly_filled = 0;
     device_meter_tick(&m->device_writes, m->new_writes);
     m->new_writes = 0;
+    m->recent_bytes -= m->recent_bytes * FITNESS_TICK_MS / WRITTEN_MS;
+    m->recent_bytes += m->new_bytes;
+    out->written_kib_per_s =
+        (uint32_t)((m->recent_bytes >> 10) * 1000 / WRITTEN_MS);
+    m->new_bytes = 0;
     in->disk_writes_per_s = device_meter_per_s(&m->device_writes, RATE_TICKS);
     out->disk_writes_per_s =
         device_meter_per_s(&m->device_writes, DEVICE_METER_TICKS);

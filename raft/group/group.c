@@ -408,7 +408,8 @@ static void replica_state(const struct group *g, replica_id id,
                          (quiesce_is_active(&g->quiesce) ||
                           now - peer->heard_ms < GROUP_ALIVE_MS) &&
                          !raft_host_is_down(g->host, peer->node);
-        out->caught_up = out->reachable && in_sync_is(g, peer);
+        /* A follower is silent while it waits for its disk. */
+        out->caught_up = peer->heard_ms != 0 && in_sync_is(g, peer);
     }
 }
 

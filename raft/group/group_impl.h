@@ -19,6 +19,7 @@
 #include "raft/group/election.h"
 #include "raft/group/group_read.h"
 #include "raft/group/group_receive.h"
+#include "raft/group/follower_pace.h"
 #include "raft/group/in_sync.h"
 #include "raft/group/leader_transfer.h"
 #include "raft/group/rest.h"
@@ -69,6 +70,7 @@ struct group_peer {
 
     /* modules */
     struct peer_in_sync in_sync;
+    struct follower_pace pace;
     struct peer_quiesce quiesce;
     struct peer_catchup catchup;
 };

@@ -142,7 +142,7 @@ enum wait_cause group_propose_wait(struct group *g, uint64_t size)
         return WAIT_SEGMENT_FLUSH;
     if (g->host->waiters.heavy_waits)
         return WAIT_WAL_WRITE;
-    return g->table.count >= LIMIT_RAFT_ENTRIES || group_has_late_follower(g) ||
+    return g->table.count >= LIMIT_RAFT_ENTRIES || follower_pace_is_late(g) ||
                    (g->host->wal != NULL && !wal_has_headroom(g->host->wal))
                ? WAIT_SLOW_FOLLOWER
                : WAIT_SEGMENT_FLUSH;

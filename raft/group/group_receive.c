@@ -272,6 +272,7 @@ static void note_match(struct group *g, const struct message *m)
         g->told_commit = 0; /* it may be told now */
     catchup_on_match(g, peer);
     in_sync_on_match(g, peer);
+    follower_pace_on_match(g, peer);
     if (m->type != MESSAGE_APPEND_RESULT || m->term != r->current_term)
         return;
     if ((m->flags & MESSAGE_UNPROVEN) != 0)

@@ -7,9 +7,6 @@
 /* A follower that was at the end so lately is waited for: entries it needs stay
  * in memory, though producers have to wait. */
 #define HOLD_MS 3000
-/* Heavy producers on a busy disk wait for a follower that is this late. */
-#define LATE_MS 400
-#define LATE_MS_MAX 6000
 
 /* A state transfer would cost a saturated disk more than the wait costs now. */
 static bool is_held_for_free(const struct group *g,
@@ -39,20 +36,6 @@ bool group_is_held(const struct group *g, uint64_t upto)
         if (!catchup_is_behind(&peer->catchup) && peer->heard_ms != 0 &&
             now - peer->heard_ms < GROUP_ALIVE_MS &&
             (now - since < HOLD_MS || is_held_for_free(g, peer)))
-            return true;
-    }
-    return false;
-}
-
-bool group_has_late_follower(const struct group *g)
-{
-    for (int i = 0; i < g->n_peers && g->raft.state == RAFT_LEADER; i++) {
-        const struct group_peer *peer = &g->peers[i];
-        uint64_t ms = in_sync_lag_ms(&peer->in_sync, group_now(g));
-
-        if (peer->match < g->raft.commit_index && ms > LATE_MS &&
-            ms < LATE_MS_MAX && in_sync_is(g, peer) &&
-            !group_can_spare(g, peer->node))
             return true;
     }
     return false;

@@ -25,7 +25,6 @@ void in_sync_on_match(struct group *g, struct group_peer *peer)
 {
     if (peer->match < peer->in_sync.target)
         return;
-    peer->in_sync.lap_ms = group_now(g) - peer->in_sync.caught_up_ms;
     peer->in_sync.caught_up_ms = group_now(g);
     peer->in_sync.target = group_last(g);
 }

@@ -26,7 +26,6 @@ struct peer_in_sync {
     /* The leader's last index when the follower last caught up. */
     uint64_t target;
     uint64_t caught_up_ms; /* 0: never in this term */
-    uint64_t lap_ms;       /* between its last two times of catching up */
     /* The high watermark that the follower must reach to join the ISR, and when
      * that goal was set. */
     uint64_t goal, goal_ms;
@@ -64,14 +63,6 @@ static inline uint64_t in_sync_target(const struct peer_in_sync *peer)
 static inline uint64_t in_sync_caught_up_ms(const struct peer_in_sync *peer)
 {
     return peer->caught_up_ms;
-}
-
-/* About how long the follower takes to store an entry. */
-static inline uint64_t in_sync_lag_ms(const struct peer_in_sync *peer,
-                                      uint64_t now_ms)
-{
-    uint64_t ms = now_ms - peer->caught_up_ms;
-    return ms > peer->lap_ms ? ms : peer->lap_ms;
 }
 
 /* Records that the follower is at the end of the log now. */

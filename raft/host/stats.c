@@ -121,6 +121,16 @@ uint64_t raft_host_sample_filled(const struct raft_host *host)
     return stats.bytes_filled;
 }
 
+uint64_t raft_host_sample_wal_bytes(const struct raft_host *host)
+{
+    struct wal_stats stats = {0};
+
+    if (host->wal != NULL) {
+        wal_stats(host->wal, &stats);
+    }
+    return stats.bytes_written + stats.bytes_filled;
+}
+
 uint32_t raft_host_sample_held(const struct raft_host *host)
 {
     return wal_pacing_held_ms(&host->waiters.pacing, env_now_ms(host->env));

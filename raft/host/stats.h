@@ -59,6 +59,8 @@ void raft_host_sample_flushes(const struct raft_host *host,
 /* The bytes that the WAL has ever zero-filled without the device's scheduler.
  */
 uint64_t raft_host_sample_filled(const struct raft_host *host);
+/* Those bytes, and the WAL's records. */
+uint64_t raft_host_sample_wal_bytes(const struct raft_host *host);
 /* For how long heavy producers have been held back (wal_pacing.h). */
 uint32_t raft_host_sample_held(const struct raft_host *host);
 /* For how long the next metadata entry has waited for a flush. */

@@ -11,7 +11,9 @@
 
 /* A longer wait in the queue shows that the disk is busy. */
 #define BUSY_MS 50
-#define BUSY_KEPT_MS 500
+#define BUSY_KEPT_MS 2000
+
+#define PAUSE_MS_MAX 1500
 
 #define HELD_GAP_MS 1000
 #define HELD_MS_MAX 4000
@@ -53,12 +55,22 @@ void wal_pacing_note_heavy(struct wal_pacing *p, uint64_t size)
     p->heavy_position = p->position;
 }
 
+uint64_t wal_pacing_pause_ms(uint64_t wait_ms)
+{
+    uint64_t ms =
+        wait_ms > WAL_PACING_LATE_MS ? 2 * (wait_ms - WAL_PACING_LATE_MS) : 0;
+    return ms < PAUSE_MS_MAX ? ms : PAUSE_MS_MAX;
+}
+
 void wal_pacing_durable(struct wal_pacing *p, uint64_t position,
                         uint64_t now_ms)
 {
     p->durable_position = position;
     for (; p->n > 0 && mark_at(p, 0)->position <= position; p->n--) {
         const struct wal_pacing_mark *m = mark_at(p, 0);
+        if (m->heavy_total > p->durable_heavy_total) {
+            p->paused_until_ms = now_ms + wal_pacing_pause_ms(now_ms - m->ms);
+        }
         p->durable_total = m->total;
         p->durable_heavy_total = m->heavy_total;
         p->limit = flow_limit_next(p->limit, m->queued_bytes, now_ms - m->ms,
@@ -81,15 +93,18 @@ bool wal_pacing_is_crowded(const struct wal_pacing *p)
     return p->position >= p->durable_position + WAL_PACING_RECORDS;
 }
 
-bool wal_pacing_admits(const struct wal_pacing *p, uint64_t size)
+bool wal_pacing_admits(const struct wal_pacing *p, uint64_t size,
+                       uint64_t now_ms)
 {
     uint64_t limit =
         p->limit > WAL_PACING_BYTES_MIN ? p->limit : WAL_PACING_BYTES_MIN;
     bool fits =
         p->total - p->durable_total + size <= limit ||
         p->heavy_total - p->durable_heavy_total + size <= limit / OWN_PART;
-    return p->heavy_position <= p->durable_position ||
-           (fits && !wal_pacing_is_crowded(p));
+    /* A pause must not leave the disk idle. */
+    bool pauses = now_ms < p->paused_until_ms && p->n > 0;
+    return !pauses && (p->heavy_position <= p->durable_position ||
+                       (fits && !wal_pacing_is_crowded(p)));
 }
 
 void wal_pacing_note_held(struct wal_pacing *p, uint64_t now_ms)

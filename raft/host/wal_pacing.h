@@ -10,6 +10,8 @@
 #include <stdint.h>
 
 #define WAL_PACING_MS 200
+/* A disk that takes longer than this, here or on a follower, is late. */
+#define WAL_PACING_LATE_MS 300
 #define WAL_PACING_BYTES_MIN ((uint64_t)1 << 20)
 /* Records complete together, so this bounds the event loop iteration that
  * follows a write. */
@@ -22,7 +24,7 @@ struct wal_pacing {
     uint64_t position, durable_position;
     /* The same for this broker's heavy batches. */
     uint64_t heavy_total, durable_heavy_total, heavy_position;
-    uint64_t held_since_ms, held_last_ms, busy_until_ms;
+    uint64_t held_since_ms, held_last_ms, busy_until_ms, paused_until_ms;
     /* A ring of points in the queue, the oldest first. */
     struct wal_pacing_mark {
         uint64_t position, total, heavy_total, queued_bytes, ms;
@@ -40,9 +42,15 @@ void wal_pacing_durable(struct wal_pacing *p, uint64_t position,
 bool wal_pacing_is_crowded(const struct wal_pacing *p);
 /* Whether the disk has lately been near its limit. */
 bool wal_pacing_is_busy(const struct wal_pacing *p, uint64_t now_ms);
-/* A broker always has a share of the limit, and at least one batch. Otherwise
- * the entries that it follows could leave nothing for its own producers. */
-bool wal_pacing_admits(const struct wal_pacing *p, uint64_t size);
+/* How long heavy batches pause after a write that took `wait_ms`. Even one
+ * batch for each partition can be too long a queue for the disk that they
+ * share. */
+uint64_t wal_pacing_pause_ms(uint64_t wait_ms);
+/* Outside a pause, a broker has a share of the limit, and at least one batch.
+ * Otherwise the entries that it follows could leave nothing for its producers.
+ */
+bool wal_pacing_admits(const struct wal_pacing *p, uint64_t size,
+                       uint64_t now_ms);
 /* A heavy batch was not admitted. */
 void wal_pacing_note_held(struct wal_pacing *p, uint64_t now_ms);
 /* For how long that has kept happening, up to four seconds. */
@@ -53,8 +61,6 @@ struct group;
  * for the others, and lets a follower catch up if the disks are all saturated.
  * After false, wait with raft_host_on_room. */
 bool group_admits_heavy(struct group *g, uint64_t size);
-/* Whether a healthy follower has begun to fall behind (group_window.c). */
-bool group_has_late_follower(const struct group *g);
 /* Whether even light producers' batches must count as heavy. */
 bool group_wal_is_crowded(const struct group *g);
 void group_note_heavy(struct group *g, uint64_t size);

@@ -127,14 +127,15 @@ static bool buffer_is_short(const struct raft_host *host)
 static bool waits_for_follower(const struct group *g)
 {
     return wal_pacing_is_busy(&g->host->waiters.pacing, group_now(g)) &&
-           group_has_late_follower(g);
+           follower_pace_is_late(g);
 }
 
 bool group_admits_heavy(struct group *g, uint64_t size)
 {
     struct wal_waiters *w = &g->host->waiters;
 
-    w->heavy_waits = w->heavy_waits || !wal_pacing_admits(&w->pacing, size);
+    w->heavy_waits =
+        w->heavy_waits || !wal_pacing_admits(&w->pacing, size, group_now(g));
     if (!w->heavy_waits && !buffer_is_short(g->host) && !waits_for_follower(g))
         return true;
     wal_pacing_note_held(&w->pacing, group_now(g));
@@ -149,6 +150,7 @@ bool group_wal_is_crowded(const struct group *g)
 void group_note_heavy(struct group *g, uint64_t size)
 {
     wal_pacing_note_heavy(&g->host->waiters.pacing, size);
+    follower_pace_note_heavy(g);
 }
 
 void wal_waiters_space_freed(struct raft_host *host)

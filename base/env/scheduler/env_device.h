@@ -17,5 +17,7 @@ void env_note_io_end(struct env *env, _Atomic uint64_t *ns);
  * for at most LIMIT_DATA_DIRS directories. Call it on the event loop. */
 void env_count_writes_in(struct env *env, const char *dir);
 uint64_t env_writes_counted(const struct env *env);
+/* The bytes of those writes. */
+uint64_t env_bytes_counted(const struct env *env);
 
 #endif

@@ -58,6 +58,7 @@ static void measure_report(const struct fitness_report *r, uint32_t *of)
     of[MEASURE_DISK_WRITES] = r->load.disk_writes_per_s;
     of[MEASURE_ACKED_KIB] = r->waits.per_s[WRITE_KIB];
     of[MEASURE_ACKED_BATCHES] = r->waits.per_s[WRITE_BATCHES];
+    of[MEASURE_WRITTEN_KIB] = r->load.written_kib_per_s;
     of[MEASURE_OVERLOADED] = r->load.is_overloaded;
     of[MEASURE_FUTILE] = r->load.demotion_is_futile;
 }

@@ -67,6 +67,7 @@ void fitness_report_encode(const struct fitness_report *report,
     codec_put_u32(out, report->load.disk_kib_per_s);
     codec_put_bool(out, report->load.demotion_is_futile);
     codec_put_u32(out, report->load.disk_writes_per_s);
+    codec_put_u32(out, report->load.written_kib_per_s);
     codec_put_bool(out, report->load.is_overloaded);
 }
 
@@ -124,6 +125,7 @@ bool fitness_report_decode(struct reader *r, struct fitness_report *out)
     }
     if (codec_ok(r) && !codec_done(r)) {
         out->load.disk_writes_per_s = codec_get_u32(r);
+        out->load.written_kib_per_s = codec_get_u32(r);
         out->load.is_overloaded = codec_get_bool(r);
     }
     return codec_ok(r);

@@ -48,6 +48,7 @@ struct load_report {
     uint32_t disk_kib_per_s;    /* what the WAL's device delivers */
     bool demotion_is_futile;    /* see fitness_outcome_step */
     uint32_t disk_writes_per_s; /* as MEASURE_DISK_WRITES */
+    uint32_t written_kib_per_s; /* as MEASURE_WRITTEN_KIB */
     bool is_overloaded;         /* as MEASURE_OVERLOADED */
 };
 

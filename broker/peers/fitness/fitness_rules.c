@@ -30,7 +30,7 @@ struct condition {
 /* A disk that is slower than its peers for the same work is faulty. One that
  * does clearly more work is busy. So is one that does half the work of saturated
  * peers, because a few percent of load then make a long queue. */
-#define BUSY_DISK {MEASURE_DISK_KIB, BUSY_DISK_KIB, 125, false}, {MEASURE_DISK_KIB, BUSY_DISK_KIB, 50, true}, \
+#define BUSY_DISK {MEASURE_DISK_KIB, BUSY_DISK_KIB, 125, false}, {MEASURE_WRITTEN_KIB, 256, 50, true}, \
                   {MEASURE_DISK_WRITES, BUSY_DISK_WRITES, 125, false}
 #define KEEPS_UP  {MEASURE_ACKED_KIB, 1024, 50, false}, {MEASURE_ACKED_BATCHES, 1000, 50, false}
 #define FUTILE    {MEASURE_FUTILE, 1, 0, false}

@@ -25,6 +25,7 @@ enum fitness_measure {
     MEASURE_ACKED_KIB,      /* per second; or sent, on a link that is full */
     MEASURE_ACKED_BATCHES,  /* per second */
     MEASURE_FUTILE,         /* 1: demoting it has only moved the trouble */
+    MEASURE_WRITTEN_KIB,    /* per second; counted, where DISK_KIB estimates */
     MEASURE_OVERLOADED,     /* 1: it has lately kept holding producers back */
     MEASURE_WRONG_CLOCK,    /* 1: a majority disagrees with its clock */
     MEASURE_WITNESSES,      /* peers that have seen it fail repeatedly */

@@ -357,13 +357,13 @@ START_TEST(test_fitness__a_disk_that_keeps_up_with_overloaded_peers_is_busy)
     healthy(3);
     latency(0, 600);
     for (int i = 0; i < 3; i++) {
-        reports[i].load.disk_kib_per_s = 40000;
+        reports[i].load.written_kib_per_s = 40000;
     }
     reports[0].load.is_overloaded = true; /* its own fault can cause that */
     ck_assert_str_eq(judge(1), "D..");
     reports[1].load.is_overloaded = true;
     ck_assert_str_eq(judge(1), "...");
-    reports[0].load.disk_kib_per_s = 15000;
+    reports[0].load.written_kib_per_s = 15000;
     ck_assert_str_eq(judge(1), "D..");
 }
 END_TEST
@@ -806,16 +806,16 @@ START_TEST(test_fitness__reports_are_validated)
         3, QUALITY_STUCK, 4, true, FITNESS_ISOLATED, true, 900};
     reports[0].waits = (struct wait_report){
         true, 1, 2, 3, {4, 5}, FITNESS_DIRECTORY_SLOW, true, WAIT_DISK_READ, 6};
-    reports[0].load = (struct load_report){7, true, 8, true};
+    reports[0].load = (struct load_report){7, true, 8, 9, true};
     fitness_report_encode(&reports[0], 5, &b);
     size_t needed = 20 + 3 * 9, older = needed + 2 + 5; /* of release 0.4.0 */
     for (size_t size = 0; size <= b.size; size++) {
         struct reader r = codec_reader(b.data, size);
         bool ok = fitness_report_decode(&r, &out);
-        ck_assert(ok == (size == older || size == b.size - 10 /* of 0.5.0 */ ||
-                         size == b.size - 5 /* of 0.6.0 */ || size == b.size));
+        ck_assert(ok == (size == older || size == b.size - 14 /* of 0.5.0 */ ||
+                         size == b.size - 9 /* of 0.6.0 */ || size == b.size));
         ck_assert(!ok || out.waits.known == (size > older));
-        ck_assert(!ok || out.load.demotion_is_futile == (size >= b.size - 5));
+        ck_assert(!ok || out.load.demotion_is_futile == (size >= b.size - 9));
         ck_assert(!ok ||
                   out.load.disk_writes_per_s == (size == b.size ? 8 : 0));
         ck_assert(!ok || out.load.is_overloaded == (size == b.size));

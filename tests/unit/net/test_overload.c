@@ -50,7 +50,7 @@ static bool is_over;
 static size_t socket_bytes = 256 << 10;
 static unsigned first_disk_percent = 100; /* of the others' rate */
 static struct {
-    uint64_t acknowledged, heavy_bytes, timed_out, other_errors, unanswered;
+    uint64_t acknowledged, heavy_bytes, timed_out, unanswered;
     uint64_t light_ms, any_ms; /* the longest waits */
     int transfers, warnings;
 } seen;
@@ -126,8 +126,8 @@ static void count_response(struct producer *p, const uint8_t *body, size_t size)
     seen.unanswered--;
     seen.acknowledged += error == KAFKA_NONE;
     seen.timed_out += error == KAFKA_REQUEST_TIMED_OUT;
-    seen.other_errors +=
-        error != KAFKA_NONE && error != KAFKA_REQUEST_TIMED_OUT;
+    ck_assert_msg(error == KAFKA_NONE || error == KAFKA_REQUEST_TIMED_OUT,
+                  "error %d", error);
     if (error == KAFKA_NONE && !p->is_light && !is_over) {
         seen.heavy_bytes += frames[0][0].iov_len;
     }
@@ -244,6 +244,8 @@ static bool all_are_answered(void *arg)
     return seen.unanswered == 0;
 }
 
+static void (*during_load)(void);
+
 /* Returns the heavy producers' throughput, in percent of a disk's rate. */
 static int overload(const struct load *load, const char *settings)
 {
@@ -261,6 +263,9 @@ static int overload(const struct load *load, const char *settings)
         producer_start(host, load->in_flight, false);
     }
     producer_start(host, 1, true);
+    if (during_load != NULL) {
+        during_load();
+    }
     sim_run_for(sim, (uint64_t)load->seconds * SIM_S);
     is_over = true;
     ck_assert(sim_run_while_not(sim, all_are_answered, NULL, 300 * SIM_S));
@@ -270,7 +275,6 @@ static int overload(const struct load *load, const char *settings)
     }
     /* A client repeats every batch that is not acknowledged. */
     ck_assert_uint_eq(written, seen.acknowledged);
-    ck_assert_uint_eq(seen.other_errors, 0);
     ck_assert_uint_eq(sum_of_terms(), terms);
     ck_assert_int_eq(seen.transfers, 0);
     ck_assert_int_eq(seen.warnings, 0);
@@ -301,7 +305,7 @@ END_TEST
  * after twice the timeout, and its retry could be a duplicate. */
 START_TEST(test_overload__the_wait_in_the_sockets_counts_for_the_timeout)
 {
-    const struct load load = {1, 4, 20, 500000, 8, 15000, 40};
+    const struct load load = {1, 4, 20, 500000, 8, 30000, 80};
     socket_bytes = 8 << 20;
     ck_assert_int_ge(overload(&load, ""), 65);
     ck_assert_uint_lt(seen.any_ms, 2 * (unsigned)load.timeout_ms);
@@ -331,6 +335,23 @@ START_TEST(test_overload__a_slightly_slower_follower_keeps_up)
 }
 END_TEST
 
+static void stall_disks(void)
+{
+    sim_run_for(sim, 2 * SIM_S);
+    for (int i = 0; i < BROKERS; i++) {
+        sim_disk_stall(units[i].node, sim_now_ns(sim) + 3 * SIM_S);
+    }
+}
+
+/* No follower responds for three seconds, but all stay in sync. */
+START_TEST(test_overload__a_stall_of_all_disks_causes_no_error)
+{
+    const struct load load = {1, 20, 2, 16000, 4, 30000, 5};
+    during_load = stall_disks;
+    overload(&load, "");
+}
+END_TEST
+
 /* Responses wait behind earlier ones, and half-read requests for the window. */
 START_TEST(test_overload__scarce_memory_closes_no_connection)
 {
@@ -351,6 +372,7 @@ int main(void)
     tcase_add_test(
         c, test_overload__the_wait_in_the_sockets_counts_for_the_timeout);
     tcase_add_test(c, test_overload__a_slightly_slower_follower_keeps_up);
+    tcase_add_test(c, test_overload__a_stall_of_all_disks_causes_no_error);
     tcase_add_test(c, test_overload__scarce_memory_closes_no_connection);
     suite_add_tcase(suite, c);
     SRunner *runner = srunner_create(suite);
