@@ -17,6 +17,8 @@
 
 #define HELD_GAP_MS 1000
 #define HELD_MS_MAX 4000
+/* A shorter backlog is a hiccup, which a pause would only prolong. */
+#define OVERLOAD_MS 3000
 
 static struct wal_pacing_mark *mark_at(struct wal_pacing *p, uint32_t i)
 {
@@ -102,7 +104,8 @@ bool wal_pacing_admits(const struct wal_pacing *p, uint64_t size,
         p->total - p->durable_total + size <= limit ||
         p->heavy_total - p->durable_heavy_total + size <= limit / OWN_PART;
     /* A pause must not leave the disk idle. */
-    bool pauses = now_ms < p->paused_until_ms && p->n > 0;
+    bool pauses = now_ms < p->paused_until_ms && p->n > 0 &&
+                  wal_pacing_is_overloaded(p, now_ms);
     return !pauses && (p->heavy_position <= p->durable_position ||
                        (fits && !wal_pacing_is_crowded(p)));
 }
@@ -121,4 +124,9 @@ uint32_t wal_pacing_held_ms(const struct wal_pacing *p, uint64_t now_ms)
     return now_ms > p->held_last_ms + HELD_GAP_MS ? 0
            : ms < HELD_MS_MAX                     ? (uint32_t)ms
                                                   : HELD_MS_MAX;
+}
+
+bool wal_pacing_is_overloaded(const struct wal_pacing *p, uint64_t now_ms)
+{
+    return wal_pacing_held_ms(p, now_ms) >= OVERLOAD_MS;
 }

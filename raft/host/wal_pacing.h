@@ -55,6 +55,9 @@ bool wal_pacing_admits(const struct wal_pacing *p, uint64_t size,
 void wal_pacing_note_held(struct wal_pacing *p, uint64_t now_ms);
 /* For how long that has kept happening, up to four seconds. */
 uint32_t wal_pacing_held_ms(const struct wal_pacing *p, uint64_t now_ms);
+/* Whether it has gone on for so long that heavy batches pause after a late
+ * write. */
+bool wal_pacing_is_overloaded(const struct wal_pacing *p, uint64_t now_ms);
 
 struct group;
 /* The same for a Raft group's shard, which also keeps the end of its log buffer
