@@ -34,11 +34,13 @@ void follower_pace_on_match(const struct group *g, struct group_peer *peer)
     if (peer->pace.index == 0 || peer->match < peer->pace.index) {
         return;
     }
+    uint64_t now = group_now(g);
     uint64_t pause_ms = wal_pacing_pause_ms(wait_ms(g, peer));
     /* The pause begins when the follower also has the batches behind it. */
     if (pause_ms == 0 || peer->match >= g->raft.commit_index) {
-        peer->pace =
-            (struct follower_pace){.paused_until_ms = group_now(g) + pause_ms};
+        bool pauses = wal_pacing_is_overloaded(&g->host->waiters.pacing, now);
+        peer->pace = (struct follower_pace){.paused_until_ms =
+                                                pauses ? now + pause_ms : 0};
     }
 }
 

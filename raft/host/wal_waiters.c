@@ -126,10 +126,7 @@ static bool buffer_is_short(const struct raft_host *host)
  * more for a faulty follower, since their own disks are then no longer busy. */
 static bool waits_for_follower(const struct group *g)
 {
-    const struct wal_pacing *pacing = &g->host->waiters.pacing;
-
-    return wal_pacing_is_busy(pacing, group_now(g)) &&
-           wal_pacing_is_overloaded(pacing, group_now(g)) &&
+    return wal_pacing_is_busy(&g->host->waiters.pacing, group_now(g)) &&
            follower_pace_is_late(g);
 }
 

@@ -203,6 +203,12 @@ START_TEST(test_quiet__very_many_small_entries_are_flushed_instead)
           "134217728\nwal.apart.bytes=1000000\nsettle.interval.ms=60000\n"
           "settle.bytes=262144\n");
     uint64_t settled = group_of(0)->settled;
+    /* Begin in a new file of full size, so that one file holds all entries. */
+    first_partition = quiet;
+    for (int i = 0; i < 100 || wal_file_end(host()->wal) > 1 << 20; i++) {
+        produce(1, 400000);
+    }
+    first_partition = 0;
     for (int i = 0; i < entries / quiet; i++) {
         produce(quiet, 1);
     }
