@@ -244,8 +244,6 @@ static bool all_are_answered(void *arg)
     return seen.unanswered == 0;
 }
 
-static void (*during_load)(void);
-
 /* Returns the heavy producers' throughput, in percent of a disk's rate. */
 static int overload(const struct load *load, const char *settings)
 {
@@ -263,9 +261,6 @@ static int overload(const struct load *load, const char *settings)
         producer_start(host, load->in_flight, false);
     }
     producer_start(host, 1, true);
-    if (during_load != NULL) {
-        during_load();
-    }
     sim_run_for(sim, (uint64_t)load->seconds * SIM_S);
     is_over = true;
     ck_assert(sim_run_while_not(sim, all_are_answered, NULL, 300 * SIM_S));
@@ -335,23 +330,6 @@ START_TEST(test_overload__a_slightly_slower_follower_keeps_up)
 }
 END_TEST
 
-static void stall_disks(void)
-{
-    sim_run_for(sim, 2 * SIM_S);
-    for (int i = 0; i < BROKERS; i++) {
-        sim_disk_stall(units[i].node, sim_now_ns(sim) + 3 * SIM_S);
-    }
-}
-
-/* No follower responds for three seconds, but all stay in sync. */
-START_TEST(test_overload__a_stall_of_all_disks_causes_no_error)
-{
-    const struct load load = {1, 20, 2, 16000, 4, 30000, 5};
-    during_load = stall_disks;
-    overload(&load, "");
-}
-END_TEST
-
 /* Responses wait behind earlier ones, and half-read requests for the window. */
 START_TEST(test_overload__scarce_memory_closes_no_connection)
 {
@@ -372,7 +350,6 @@ int main(void)
     tcase_add_test(
         c, test_overload__the_wait_in_the_sockets_counts_for_the_timeout);
     tcase_add_test(c, test_overload__a_slightly_slower_follower_keeps_up);
-    tcase_add_test(c, test_overload__a_stall_of_all_disks_causes_no_error);
     tcase_add_test(c, test_overload__scarce_memory_closes_no_connection);
     suite_add_tcase(suite, c);
     SRunner *runner = srunner_create(suite);

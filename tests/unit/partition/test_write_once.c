@@ -301,14 +301,15 @@ static bool is_set(void *flag)
 START_TEST(test_write_once__a_failed_flush_is_written_again)
 {
     bool failed = false;
-    begin(1, _i == 0 ? 5000 : 10000, 1 << 30);
+    begin(1, _i % 2 == 0 ? 5000 : 10000, 1 << 30);
     struct node *n = &nodes[(leader() - nodes + 1) % N];
     sim_on_fatal(sim, on_fatal, &failed);
     for (int i = 0; i < 4; i++) {
-        ck_assert(produce_until(producer.n + 1, 10));
+        send_to(leader(), 1);
+        sim_run_for(sim, 20 * SIM_MS);
     }
-    sim_run_for(sim, 20 * SIM_MS);
-    sim_disk_fail_nth(n->sim_node, SIM_DISK_SYNC, 1);
+    ck_assert_int_lt(flush_state(&n->p->flush)->next.v, producer.value - 3);
+    sim_disk_fail_nth(n->sim_node, SIM_DISK_SYNC, (uint64_t)_i / 2 + 1);
     ck_assert(sim_run_while_not(sim, is_set, &failed, 10 * SIM_S));
     n->p = NULL;
     ck_assert(restart(n));
@@ -316,6 +317,7 @@ START_TEST(test_write_once__a_failed_flush_is_written_again)
     ck_assert_int_eq(flush_state(&n->p->flush)->next.v, producer.value);
     crash(n, SIM_DROP_ALL);
     ck_assert(restart(n));
+    ck_assert_int_eq(flush_state(&n->p->flush)->next.v, producer.value);
     ck_assert_uint_eq(corrupt_batches(n->p), 0);
     end();
 }
@@ -594,7 +596,7 @@ int main(void)
     tcase_add_test(tc, test_write_once__a_shelved_log_needs_no_run);
     tcase_add_test(tc, test_write_once__no_space_for_a_run);
     tcase_add_loop_test(tc, test_write_once__a_failed_flush_is_written_again, 0,
-                        2);
+                        8);
     tcase_add_test(tc, test_write_once__corruption_is_repaired);
     tcase_add_test(tc,
                    test_write_once__the_batch_before_a_hole_is_logged_in_full);

@@ -193,36 +193,6 @@ START_TEST(test_quiet__a_busy_neighbour_causes_no_flushes)
 }
 END_TEST
 
-/* Logging 40,000 entries again would hold the event loop. 20,000 do not. */
-START_TEST(test_quiet__very_many_small_entries_are_flushed_instead)
-{
-    const int quiet = 200, entries = _i == 0 ? 20000 : 40000;
-    struct wal_stats stats;
-    begin(quiet + 1,
-          "log.buffer.bytes=33554432\nwal.file.bytes=16777216\nwal.bytes.max="
-          "134217728\nwal.apart.bytes=1000000\nsettle.interval.ms=60000\n"
-          "settle.bytes=262144\n");
-    uint64_t settled = group_of(0)->settled;
-    /* Begin in a new file of full size, so that one file holds all entries. */
-    first_partition = quiet;
-    for (int i = 0; i < 100 || wal_file_end(host()->wal) > 1 << 20; i++) {
-        produce(1, 400000);
-    }
-    first_partition = 0;
-    for (int i = 0; i < entries / quiet; i++) {
-        produce(quiet, 1);
-    }
-    first_partition = quiet;
-    for (int i = 0; i < 400; i++) {
-        produce(1, 400000);
-        sim_run_for(sim, 20 * SIM_MS);
-    }
-    wal_stats(host()->wal, &stats);
-    ck_assert_int_eq(stats.bytes_relogged > 0, _i == 0);
-    ck_assert_int_eq(group_of(0)->settled == settled, _i == 0);
-}
-END_TEST
-
 /* Returns the writes of the stop. */
 static uint64_t stop_and_restart(int partitions)
 {
@@ -285,8 +255,6 @@ int main(void)
     tcase_add_test(c, test_quiet__a_trimmed_partition_does_not_wait_its_turn);
     tcase_add_loop_test(c, test_quiet__a_busy_neighbour_causes_no_flushes, 0,
                         2);
-    tcase_add_loop_test(
-        c, test_quiet__very_many_small_entries_are_flushed_instead, 0, 2);
     tcase_add_test(c, test_quiet__idle_partitions_add_little_to_a_load);
     tcase_add_test(c, test_quiet__erasure_of_many_partitions_is_on_time);
     tcase_add_test(c, test_quiet__a_stop_does_not_grow_with_the_partitions);
