@@ -23,9 +23,9 @@
 /* The time allowed from connecting to the end of authentication. A busy client
  * needs about a second. */
 #define LIMIT_LOGIN_MS 30000
-/* The maximum request size before authentication, like Kafka's
- * sasl.server.max.receive.size. A Kerberos token is about a tenth of this. */
-#define LIMIT_SASL_REQUEST ((size_t)64 << 10)
+/* The maximum request size before authentication. It is the default of Kafka's
+ * sasl.server.max.receive.size, and fits a token with thousands of groups. */
+#define LIMIT_SASL_REQUEST ((size_t)512 << 10)
 /* The size of the read buffer that a shard's client connections share. At 10
  * Gbit/s it fills in 50 us. */
 #define LIMIT_READ_PIECE ((size_t)64 << 10)

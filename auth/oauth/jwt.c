@@ -8,6 +8,9 @@
 
 /* The end of the year 9999. Later times are invalid, so that milliseconds
  * cannot overflow. */
+/* Anyone can make a broker parse a header, because it precedes the signature.
+ */
+#define HEADER_MAX ((size_t)64 << 10)
 #define SECONDS_MAX 253402300799.0
 
 /* The parts of a token, HEADER.CLAIMS.SIGNATURE, each in base64url. */
@@ -211,7 +214,7 @@ json_t *jwt_open(const struct jws_keys *keys, const char *token, size_t size,
     json_t *header = NULL, *claims = NULL;
     *missed = false;
     *why = "the token is not a signed JWT";
-    if (parts_find(token, size, &p)) {
+    if (parts_find(token, size, &p) && p.n_header <= HEADER_MAX) {
         header = part_read(p.header, p.n_header);
     }
     if (header != NULL) {

@@ -5,7 +5,7 @@
 #include "auth/oauth/https_get.h"
 #include "base/arena.h"
 
-#define OAUTH_TOKEN_MAX ((size_t)64 << 10)
+#define OAUTH_TOKEN_MAX ((size_t)512 << 10)
 
 struct token_endpoint {
     const char *url; /* must be valid for https_url_read */

@@ -71,13 +71,17 @@ static int read_version(struct wire_str text)
 }
 
 /* The version of `name` in `library`, or -1. Confluent's bindings report their
- * own name, and may put librdkafka's version after "-rdkafka-". */
+ * own name. Go's and .NET's give librdkafka's version as theirs, and others put
+ * it after "-rdkafka-". */
 static int version_of(struct wire_str library, const char *name)
 {
     if (skip(&library, name) && skip(&library, " ")) {
         return read_version(library);
     }
     if (strcmp(name, RDKAFKA) == 0 && skip(&library, "confluent-kafka-")) {
+        if (skip(&library, "go ") || skip(&library, "dotnet ")) {
+            return read_version(library);
+        }
         for (; library.n > 0; library.p++, library.n--) {
             if (skip(&library, "-rdkafka-")) {
                 return read_version(library);

@@ -382,7 +382,7 @@ static void frame_grow(struct connection *c, size_t room)
 }
 
 /* What stands where a size should: mostly a client that is set up wrongly. */
-static const char *too_large(const uint8_t head[4])
+static const char *too_large(const uint8_t head[4], size_t max)
 {
     static const char http[][5] = {"GET ", "HEAD", "POST", "PUT ", "OPTI"};
     if (head[0] == 0x16 && head[1] == 0x03) { /* a handshake, version 3.x */
@@ -399,7 +399,10 @@ static const char *too_large(const uint8_t head[4])
                    "protocol";
         }
     }
-    return "the request is larger than socket.request.max.bytes";
+    return max == LIMIT_SASL_REQUEST
+               ? "the request is larger than 512 KiB, the limit before "
+                 "authentication"
+               : "the request is larger than socket.request.max.bytes";
 }
 
 static size_t request_max(const struct connection *c)
@@ -428,7 +431,7 @@ static bool frame_begin(struct connection *c)
         connection_add_close(c,
                              size < request_min(c)
                                  ? "received data that is not a Kafka request"
-                                 : too_large(c->head));
+                                 : too_large(c->head, request_max(c)));
         return false;
     }
     if (size == 0) {

@@ -85,6 +85,15 @@ def test_without_keys_the_broker_is_not_ready_and_rejects_no_token(containers, p
     assert login(containers.address(1), "a.b.c") == "rejected"
 
 
+def test_a_token_may_be_as_large_as_in_kafka(containers, provider, ca):
+    start(containers, provider.url + "/realm/keys", ca.pem)
+    wait_for_keys(containers)
+    token = provider.issuer.token("alice", groups=[f"{i:036}" for i in range(9000)])
+
+    assert 450_000 < len(token) < 512 << 10
+    assert login(containers.address(1), token) == "accepted"
+
+
 def test_media_type_redirects_and_padding(containers, provider, ca):
     provider.media_type = "application/jwk-set+json"
     provider.redirects = {"/a": provider.url + "/b", "/b": "/realm/c?x=/", "/realm/c?x=/": "keys"}

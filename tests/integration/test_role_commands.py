@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 from command_line import tool
 from gateway_cluster import GatewayCluster
-from harness import ROOT, free_ports
+from harness import ROOT, capture, free_ports
 from jvm import run_java
 from members import TOLERATE_STALLS, Members
 from release import release
@@ -201,6 +201,17 @@ roles:
     removal = admin.run("acl remove Role:data read 'topic:a*' --dry-run", NOT_FOUND)
     assert removal.count("Clients may be missing") == 1
     assert "prefix" not in admin.run("acl test --help") and " all;" not in admin.stdout
+
+
+def test_settings_that_would_match_nobody(admin: Admin, flotilla: Path, tmp_path: Path) -> None:
+    for name in "Role:billing", "Group:Data":
+        refusal = admin.run(f"quota set --user {name} producer_byte_rate=1000", 2)
+        assert "cannot name a role or a group" in refusal
+    for users, warns in ("User:a; Group:ops", True), ("User:Group:a;Role:ops;", False):
+        file = tmp_path / "server.properties"
+        file.write_text(f"log.dirs={tmp_path}/data\nsuper.users={users}\n")
+        checked = capture([flotilla, "server", "--check", "--config", file], text=True)
+        assert ("matches nobody" in checked.stderr) == warns, checked.stderr
 
 
 def test_names_survive_export_and_apply(admin: Admin) -> None:

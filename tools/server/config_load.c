@@ -623,6 +623,16 @@ static void check_super_users(struct load *load)
              "already exist, every request is denied, including requests to "
              "create ACLs. Add an administrator to super.users.");
     }
+    for (const char *at = users; at != NULL && *at != '\0';
+         at += strcspn(at, ";")) {
+        at += strspn(at, "; \t");
+        if (strncmp(at, "Group:", strlen("Group:")) == 0) {
+            warn(load,
+                 "A Group: entry in super.users matches nobody. Add the group "
+                 "to a role (flotilla role add), and list Role:NAME instead.");
+            return;
+        }
+    }
 }
 
 static void check_lone_broker(struct load *load)

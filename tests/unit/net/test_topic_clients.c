@@ -211,6 +211,9 @@ START_TEST(test_known_problems)
         {"reads", "librdkafka v2.1.0", 1},
         {"reads", "librdkafka 2.10.0", 0},
         {"writes", "confluent-kafka-python 2.3.0-rdkafka-2.3.0", 1},
+        {"writes", "confluent-kafka-go 2.3.0", 1},
+        {"reads", "confluent-kafka-dotnet 2.1.0", 1},
+        {"writes", "confluent-kafka-dotnet 2.5.0", 0},
         {"writes", "", 0},
     };
     struct wire_str notes[CLIENT_NOTES_MAX];

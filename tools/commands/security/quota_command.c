@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "config/keys.h"
+#include "metadata/security/roles.h"
 #include "schema/alter_client_quotas.h"
 #include "schema/describe_client_quotas.h"
 #include "tools/client/request.h"
@@ -284,6 +285,15 @@ int quota_set_run(struct cli *cli)
         cli_usage(cli,
                   "--user %s: specify the user name without the User: prefix.",
                   cli_value(cli, "user", ""));
+    }
+    const char *user = cli_value(cli, "user", "");
+    if (cli_n_arguments(cli) > 0 &&
+        (principal_name(user, PRINCIPAL_ROLE) != NULL ||
+         principal_name(user, PRINCIPAL_GROUP) != NULL)) {
+        cli_usage(cli,
+                  "--user %s: a quota cannot name a role or a group. Set one "
+                  "for each user, or for the user '" DEFAULT "'.",
+                  user);
     }
     cli_output(cli);
     for (int i = 0; i < N_TYPES; i++) {

@@ -131,7 +131,7 @@ static void print_clients(const struct cli *cli,
 {
     const struct output_column columns[] = {
         {"TOPIC", "topic", false, cli_n_arguments(cli) == 1},
-        {"ROLE", "role", false, false},
+        {"ACTIVITY", "role", false, false},
         {"USER", "user", false, false},
         {"CLIENT-ID", "client_id", false, false},
         {"HOST", "host", false, false},

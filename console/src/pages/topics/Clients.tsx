@@ -10,7 +10,7 @@ import { type Column, FilteredTable, numeric } from "../../ui/Table";
 type Client = ResponseOf<"describe_topic_usage">["clients"][number];
 
 const COLUMNS: Column<Client>[] = [
-  { title: "Role", value: (c) => c.role },
+  { title: "Activity", value: (c) => c.role },
   { title: "User", value: (c) => c.user, kind: "wrap" },
   { title: "Client id", value: (c) => c.client_id, kind: "wrap" },
   { title: "Host", value: (c) => c.host, kind: "mono" },
@@ -45,7 +45,7 @@ export function Clients({ topic }: { topic: string }) {
               rows={clients}
               rowKey={(c) => JSON.stringify([c.role, c.user, c.client_id, c.host, c.library])}
               columns={COLUMNS}
-              sort="-Role"
+              sort="-Activity"
               empty={<Empty icon="topics" title="No client was seen" />}
             />
           </>
