@@ -388,6 +388,9 @@ bool group_entry_is_stored(const struct group *g, log_index index)
     return slot == NULL || slot->place.position <= g->host->durable;
 }
 
+/* A follower is silent while it waits for its disk, which may be saturated. */
+#define SILENT_WRITE_MS 10000
+
 static void replica_state(const struct group *g, replica_id id,
                           struct group_replica_state *out)
 {
@@ -408,8 +411,10 @@ static void replica_state(const struct group *g, replica_id id,
                          (quiesce_is_active(&g->quiesce) ||
                           now - peer->heard_ms < GROUP_ALIVE_MS) &&
                          !raft_host_is_down(g->host, peer->node);
-        /* A follower is silent while it waits for its disk. */
-        out->caught_up = peer->heard_ms != 0 && in_sync_is(g, peer);
+        bool may_be_writing =
+            peer->heard_ms != 0 && now - peer->heard_ms < SILENT_WRITE_MS;
+        out->caught_up =
+            (out->reachable || may_be_writing) && in_sync_is(g, peer);
     }
 }
 
