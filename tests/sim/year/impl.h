@@ -58,6 +58,7 @@ void churn_day(struct year *y, int day);
 /* usage.c */
 enum resource {
     RESOURCE_MEMORY,
+    RESOURCE_LOG_BUFFER,
     RESOURCE_DESCRIPTORS,
     RESOURCE_FILES,
     RESOURCE_DISK,

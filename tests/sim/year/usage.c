@@ -3,6 +3,8 @@
 #include "metadata/image/snapshot.h"
 #include "net/front.h"
 #include "net/usage/topic_clients.h"
+#include "raft/host/host_impl.h"
+#include "raft/log/wal_internal.h"
 #include "tests/sim/year/impl.h"
 
 /* The audit log is a ring that this churn does not fill in a year, so its share
@@ -73,6 +75,17 @@ static int64_t topic_clients_memory(struct broker *broker)
     return (int64_t)bytes;
 }
 
+static int64_t log_buffer_memory(struct broker *broker)
+{
+    uint64_t bytes = 0;
+    for (unsigned i = 0; i < broker_n_shards(broker); i++) {
+        const struct log_buffer *b =
+            wal_buffer_chunks(&broker_shard(broker, i)->host->wal->buffer);
+        bytes += b->bytes_live + (uint64_t)b->n_free * b->chunk_bytes;
+    }
+    return (int64_t)bytes;
+}
+
 struct usage usage_measure(const struct year *y)
 {
     struct audit_share audit = audit_share_of(cluster_image(y));
@@ -82,9 +95,11 @@ struct usage usage_measure(const struct year *y)
         struct usage u = {0};
         sim_disk_list(node, count_file, u.of);
         u.of[RESOURCE_METADATA_SNAPSHOT] -= audit.snapshot;
+        u.of[RESOURCE_LOG_BUFFER] = log_buffer_memory(y->sites[i].broker);
         /* Each shard has an image, and so has the metadata group. */
         u.of[RESOURCE_MEMORY] = (int64_t)sim_node_bytes(node) -
                                 (SHARDS + 1) * audit.memory -
+                                u.of[RESOURCE_LOG_BUFFER] -
                                 topic_clients_memory(y->sites[i].broker);
         u.of[RESOURCE_DESCRIPTORS] =
             (int64_t)(sim_disk_open_files(node) + sim_net_open_streams(node));

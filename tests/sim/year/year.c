@@ -23,6 +23,8 @@ static const struct {
     int64_t allowed, allowed_per_scale;
 } resources[RESOURCE_COUNT] = {
     [RESOURCE_MEMORY] = {"memory", 250 * KIB, 50 * KIB},
+    /* Each shard may have one more chunk of 128 KiB. */
+    [RESOURCE_LOG_BUFFER] = {"log buffer", 128 * KIB *SHARDS *LONG_RUNNING, 0},
     [RESOURCE_DESCRIPTORS] = {"descriptors", 80, 0},
     [RESOURCE_FILES] = {"files", 80, 0},
     [RESOURCE_DISK] = {"disk, without the WAL", 700 * KIB, 20 * KIB},
