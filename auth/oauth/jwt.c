@@ -6,11 +6,10 @@
 #include "auth/oauth/jwt_groups.h"
 #include "base/mem.h"
 
+/* The header is parsed before the signature is checked, so it is limited. */
+#define HEADER_MAX ((size_t)64 << 10)
 /* The end of the year 9999. Later times are invalid, so that milliseconds
  * cannot overflow. */
-/* Anyone can make a broker parse a header, because it precedes the signature.
- */
-#define HEADER_MAX ((size_t)64 << 10)
 #define SECONDS_MAX 253402300799.0
 
 /* The parts of a token, HEADER.CLAIMS.SIGNATURE, each in base64url. */

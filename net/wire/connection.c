@@ -449,6 +449,7 @@ static bool frame_begin(struct connection *c)
 static void frame_added(struct connection *c, size_t size)
 {
     c->frame_have += size;
+    c->position += size;
     if (c->frame_have - c->progress_have >= LIMIT_FRAME_PROGRESS) {
         frame_progressed(c);
     }
@@ -481,6 +482,7 @@ static void feed(struct connection *c, const uint8_t *p, size_t n)
             take = least(n, sizeof c->head - c->n_head);
             memcpy(c->head + c->n_head, p, take);
             c->n_head += take;
+            c->position += take;
             if (c->n_head == sizeof c->head && !frame_begin(c)) {
                 return;
             }
@@ -611,7 +613,6 @@ static void on_read(struct env_stream *stream, size_t size, enum err status)
     }
     c->active_ms = env_now_ms(c->all->env);
     c->all->numbers->bytes_in += size;
-    c->position += size;
     c->all->read_bytes += size;
     if (c->all->read_bytes >= ITERATION_READ_BYTES / 2) {
         await_next_turn(c->all);

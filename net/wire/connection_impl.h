@@ -119,7 +119,7 @@ struct connection {
     uint64_t ticket; /* its number among those that waited */
     enum want want;  /* what it waits for */
     size_t want_bytes;
-    uint64_t position;           /* bytes read so far */
+    uint64_t position;           /* bytes parsed so far */
     struct input_age *input_age; /* NULL unless a producer is held back */
     bool doomed;                 /* nothing more is read */
     bool no_more;                /* nothing more is begun */

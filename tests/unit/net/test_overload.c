@@ -300,7 +300,7 @@ END_TEST
  * after twice the timeout, and its retry could be a duplicate. */
 START_TEST(test_overload__the_wait_in_the_sockets_counts_for_the_timeout)
 {
-    const struct load load = {1, 4, 20, 500000, 8, 30000, 80};
+    const struct load load = {1, 4, 20, 500000, 8, 15000, 40};
     socket_bytes = 8 << 20;
     ck_assert_int_ge(overload(&load, ""), 65);
     ck_assert_uint_lt(seen.any_ms, 2 * (unsigned)load.timeout_ms);
