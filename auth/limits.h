@@ -29,12 +29,15 @@
 /* The largest response of the token endpoint: three tokens, each with more than
  * a thousand groups. */
 #define LIMIT_OIDC_RESPONSE ((size_t)256 << 10)
-/* A broker sends a burst of token requests, and then one per interval. With
- * LIMIT_HTTPS_MS, this bounds the requests in flight to 100. */
+/* One sender's logins may fail in a burst, and then once per interval
+ * (auth/oauth/login_budget.h). */
 #define LIMIT_OIDC_BURST 50
 #define LIMIT_OIDC_INTERVAL_MS 200
-/* The same for the checks that the provider is up, when a login begins. At most
- * 15 are in flight. */
+/* The token requests of all senders that may be in flight. Each has a thread.
+ */
+#define LIMIT_OIDC_REQUESTS 200
+/* A broker checks that the provider is up for a burst of logins, and then once
+ * per interval. At most 15 checks are in flight. */
 #define LIMIT_OIDC_CHECK_BURST 10
 #define LIMIT_OIDC_CHECK_INTERVAL_MS 2000
 

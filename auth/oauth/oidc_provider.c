@@ -1,5 +1,7 @@
 #include "auth/oauth/oidc_provider.h"
 
+#include <sys/param.h>
+
 #include "base/crc32c.h"
 #include "base/log/log.h"
 
@@ -24,26 +26,13 @@ bool oidc_provider_discovered(struct oidc_provider *p, const void *data,
     return usable;
 }
 
-static bool admit(uint64_t *refilled_ms, uint64_t now_ms, uint64_t burst,
-                  uint64_t interval_ms)
-{
-    uint64_t next_ms =
-        (*refilled_ms > now_ms ? *refilled_ms : now_ms) + interval_ms;
-    if (next_ms - now_ms > burst * interval_ms) {
-        return false;
-    }
-    *refilled_ms = next_ms;
-    return true;
-}
-
-bool oidc_provider_admit(struct oidc_provider *p, uint64_t now_ms)
-{
-    return admit(&p->refilled_ms, now_ms, LIMIT_OIDC_BURST,
-                 LIMIT_OIDC_INTERVAL_MS);
-}
-
 bool oidc_provider_admit_check(struct oidc_provider *p, uint64_t now_ms)
 {
-    return admit(&p->checks_refilled_ms, now_ms, LIMIT_OIDC_CHECK_BURST,
-                 LIMIT_OIDC_CHECK_INTERVAL_MS);
+    const uint64_t interval_ms = LIMIT_OIDC_CHECK_INTERVAL_MS;
+    uint64_t next_ms = MAX(p->checks_refilled_ms, now_ms) + interval_ms;
+    if (next_ms - now_ms > LIMIT_OIDC_CHECK_BURST * interval_ms) {
+        return false;
+    }
+    p->checks_refilled_ms = next_ms;
+    return true;
 }

@@ -43,8 +43,9 @@ struct flow {
     struct shard_task task;
     rest_step after_task;
     struct oidc_endpoints endpoints;
-    bool admitted; /* the rate limit allows a request to the provider */
-    /* That request, and the results of a token request. */
+    bool may_check; /* the rate limit allows checking the provider */
+    struct login_sender sender;
+    /* A request to the provider, and the results of a token request. */
     struct https_get get;
     struct wire_str response;
     struct jws_wait key_wait;
@@ -84,13 +85,8 @@ static void on_first_shard(struct shard_task *task)
     struct flow *f = task->arg;
     uint64_t now_ms = env_now_ms(task->to->env);
     f->endpoints = f->provider->endpoints;
-    if (f->begins) {
-        f->admitted =
-            has_endpoints(f) && oidc_provider_admit_check(f->provider, now_ms);
-    } else {
-        f->admitted = f->callback.code != NULL &&
-                      oidc_provider_admit(f->provider, now_ms);
-    }
+    f->may_check = f->begins && has_endpoints(f) &&
+                   oidc_provider_admit_check(f->provider, now_ms);
     shard_task_end(task);
 }
 
@@ -237,7 +233,7 @@ static void on_checked(struct https_get *get, const void *data, size_t size,
 static void check_provider(struct rest_call *call)
 {
     struct flow *f = call->state;
-    if (f->admitted) {
+    if (f->may_check) {
         f->get = (struct https_get){.cb = on_checked};
         request_begin(f, oidc_discovery_url(f->settings, &call->arena),
                       LIMIT_OIDC_DISCOVERY);
@@ -366,6 +362,7 @@ static void begin_session(struct rest_call *call)
                           "session cookie",
                           f->person.user));
     } else {
+        login_budget_return(&f->provider->budget, &f->sender);
         log_login(f);
         redirect_to_console(f, "");
     }
@@ -468,6 +465,7 @@ static void on_token_response(struct https_get *get, const void *data,
 {
     struct flow *f = get->arg;
     struct rest_call *call = f->call;
+    f->provider->n_token_requests--;
     if (!request_ended(f)) {
         return;
     }
@@ -489,7 +487,29 @@ static void request_token(struct flow *f)
     f->get = (struct https_get){.cb = on_token_response,
                                 .authorization = r.authorization,
                                 .form = r.form};
+    f->provider->n_token_requests++;
     request_begin(f, f->endpoints.token, LIMIT_OIDC_RESPONSE);
+}
+
+/* Each proxy appends an address, to the last header or in one of its own. */
+static struct login_sender sender_of(const struct flow *f)
+{
+    struct wire_str hops[LOGIN_HOPS_MAX] = {
+        wire_str_of(call_of(f->call)->identity.host)};
+    int n = 1;
+    for (struct http_text rest = f->call->request.fields; rest.n > 0;) {
+        struct http_text line = http_text_take(&rest, '\n');
+        if (!http_text_is_word(http_text_take(&line, ':'), "x-forwarded-for")) {
+            continue;
+        }
+        while (line.n > 0) {
+            struct http_text hop = http_text_trim(http_text_take(&line, ','));
+            memmove(hops + 2, hops + 1, sizeof hops - 2 * sizeof *hops);
+            hops[1] = (struct wire_str){hop.p, (int32_t)hop.n};
+            n += n < LOGIN_HOPS_MAX;
+        }
+    }
+    return login_sender_of(&f->key, hops, n);
 }
 
 static void check_callback(struct rest_call *call)
@@ -504,9 +524,13 @@ static void check_callback(struct rest_call *call)
     } else if (why != NULL) {
         fail(f, f->callback.error != NULL ? FAILED_DENIED : FAILED_REJECTED,
              why);
-    } else if (!f->admitted) {
+    } else if (f->provider->n_token_requests >= LIMIT_OIDC_REQUESTS) {
         fail(f, FAILED_UNAVAILABLE,
-             "the broker has reached its rate limit for token requests");
+             "too many requests are waiting for the token endpoint");
+    } else if (!login_budget_take(&f->provider->budget, &f->sender,
+                                  env_now_ms(call->shard->env))) {
+        fail(f, FAILED_UNAVAILABLE,
+             "too many logins from this address have failed");
     } else {
         request_token(f);
     }
@@ -544,5 +568,6 @@ void v1_oidc_callback(struct rest_call *call)
     f->callback = (struct oidc_callback){.code = rest_query(call, "code").p,
                                          .issuer = rest_query(call, "iss").p,
                                          .error = rest_query(call, "error").p};
+    f->sender = sender_of(f);
     load_endpoints(f, check_callback);
 }

@@ -355,14 +355,50 @@ START_TEST(test_session_cookie__notices_dropped_groups_and_changes)
     buffer_free(&all);
 }
 
-START_TEST(test_token_requests__have_a_burst_and_a_rate)
+static struct login_budget budget;
+
+/* `path` is addresses with spaces between them, the peer's first. */
+static bool try_login(const char *path, uint64_t ms, bool succeeds)
 {
-    struct oidc_provider provider = {0};
+    static const struct oidc_key budget_key = {{1}};
+    struct wire_str hops[LOGIN_HOPS_MAX];
     int n = 0;
-    for (uint64_t ms = 0; ms <= 10000; ms++) {
-        n += oidc_provider_admit(&provider, 3600000 + ms);
+    for (; *path != '\0'; path += *path == ' ') {
+        hops[n] = (struct wire_str){path, (int32_t)strcspn(path, " ")};
+        path += hops[n++].n;
     }
-    ck_assert_int_eq(n, LIMIT_OIDC_BURST + 10000 / LIMIT_OIDC_INTERVAL_MS);
+    struct login_sender sender = login_sender_of(&budget_key, hops, n);
+    bool admitted = login_budget_take(&budget, &sender, 3600000 + ms);
+    if (admitted && succeeds) {
+        login_budget_return(&budget, &sender);
+    }
+    return admitted;
+}
+
+/* A sender fails every millisecond, and varies what it can. */
+START_TEST(test_failed_logins__cost_only_their_sender)
+{
+    static const struct {
+        const char *before, *after, *other;
+        int budgets;
+    } cases[] = {{"10.0.0.1:", "", "10.0.0.2", 1},
+                 {"[2001:db8::", "]:80", "2001:db8:0:1::1", 1},
+                 {"10.0.0.1 10.1.0.1:", "", "10.0.0.1 10.1.0.2", 1},
+                 {"10.0.0.1 2001:db8:", "::1", "10.0.0.2", 8},
+                 {"10.0.0.1 10.1.0.1 2001:db8:", "::1", "10.0.0.1 10.1.0.2", 4},
+                 {"10.0.0.1 10.1.0.1 10.2.0.1 2001:db8:", "::1",
+                  "10.0.0.1 10.1.0.1 10.2.0.2", 2}};
+    const int each = LIMIT_OIDC_BURST + 9000 / LIMIT_OIDC_INTERVAL_MS;
+    int n = 0;
+    memset(&budget, 0, sizeof budget);
+    for (unsigned ms = 0; ms <= 9000; ms++) {
+        char path[100];
+        snprintf(path, sizeof path, "%s%u%s", cases[_i].before, ms,
+                 cases[_i].after);
+        n += try_login(path, ms, false);
+        ck_assert(try_login(cases[_i].other, ms, true));
+    }
+    ck_assert_int_eq(n, cases[_i].budgets * each);
 }
 
 int main(void)
@@ -380,7 +416,7 @@ int main(void)
     tcase_add_loop_test(tc, test_id_token__is_checked, 0, N(tokens));
     tcase_add_test(tc, test_login_cookie__binds_state_time_and_settings);
     tcase_add_test(tc, test_session_cookie__notices_dropped_groups_and_changes);
-    tcase_add_test(tc, test_token_requests__have_a_burst_and_a_rate);
+    tcase_add_loop_test(tc, test_failed_logins__cost_only_their_sender, 0, 6);
     suite_add_tcase(s, tc);
     SRunner *runner = srunner_create(s);
     srunner_run_all(runner, CK_ENV);

@@ -106,15 +106,21 @@ static struct client *begin_login(int status)
     return c;
 }
 
-static struct client *call_back(const struct client *login)
+static struct client *call_back_with(const struct client *login,
+                                     const char *headers)
 {
     const char *cookie = strstr(login->in, "flotilla_login_");
     return send_to(0,
                    "GET /v1/session/oidc/callback?state=%.43s&code=%.43s "
-                   "HTTP/1.0\r\nCookie: %.*s\r\n\r\n",
+                   "HTTP/1.0\r\nCookie: %.*s\r\n%s\r\n",
                    strstr(login->in, "state=") + 6,
                    strstr(login->in, "nonce=") + 6, (int)strcspn(cookie, ";"),
-                   cookie);
+                   cookie, headers);
+}
+
+static struct client *call_back(const struct client *login)
+{
+    return call_back_with(login, "");
 }
 
 static void assert_redirect(struct client *c, const char *location)
@@ -205,6 +211,27 @@ START_TEST(test_callbacks__are_bounded_while_the_provider_hangs)
     finish();
 }
 
+START_TEST(test_callbacks__of_others_pass_a_sender_that_fails)
+{
+    start(NULL);
+    struct client *login = begin_login(200), *last = NULL;
+    hangs_on_tokens = true;
+    for (int i = 0; i < 2 * LIMIT_OIDC_BURST; i++) {
+        last = call_back_with(login, "X-Forwarded-For: 10.0.0.1\r\n");
+    }
+    assert_redirect(last, UNAVAILABLE);
+    hangs_on_tokens = false;
+    assert_redirect(call_back_with(login,
+                                   "X-Forwarded-For: 10.0.0.1\r\n"
+                                   "X-Forwarded-For: 10.0.0.2\r\n"),
+                    LOGGED_IN);
+    for (int i = 0; i < 2 * LIMIT_OIDC_BURST; i++) {
+        assert_redirect(call_back_with(login, "X-Forwarded-For: 10.0.0.2\r\n"),
+                        LOGGED_IN);
+    }
+    finish();
+}
+
 int main(void)
 {
     Suite *s = suite_create("oidc_login");
@@ -215,6 +242,7 @@ int main(void)
     tcase_add_test(tc, test_login__checks_the_provider_within_bounds);
     tcase_add_test(tc, test_callback__waits_for_a_rotated_key);
     tcase_add_test(tc, test_callbacks__are_bounded_while_the_provider_hangs);
+    tcase_add_test(tc, test_callbacks__of_others_pass_a_sender_that_fails);
     suite_add_tcase(s, tc);
     SRunner *runner = srunner_create(s);
     srunner_run_all(runner, CK_ENV);
