@@ -1,5 +1,6 @@
-/* One HTTP or HTTPS request for a small document. It uses no proxy, follows no
- * redirect, and waits until the caller cancels it. */
+/* One HTTP or HTTPS request for a small document. It follows no redirect, and
+ * waits until the caller cancels it. HTTPS uses the environment's proxy, and a
+ * direct connection if that brings no response. */
 #ifndef BASE_ENV_ENV_HTTP_H
 #define BASE_ENV_ENV_HTTP_H
 

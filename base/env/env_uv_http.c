@@ -2,6 +2,8 @@
  * thread and a connection of its own. The thread works on a copy of the
  * request, so a cancellation does not wait for it. */
 #include <pthread.h>
+#include <stdlib.h>
+#include <string.h>
 
 #include "base/arena.h"
 #include "base/assert.h"
@@ -13,6 +15,8 @@
 
 #define THREADS_MAX 256
 #define EXIT_WAIT_MS 1000
+/* It leaves a direct attempt most of the callers' ten seconds. */
+#define PROXY_CONNECT_MS 4000
 
 struct call {
     struct env_http *request;
@@ -79,6 +83,46 @@ static bool is_wanted(void *arg)
     return wanted;
 }
 
+/* A proxy would see the secrets in a plain HTTP request. */
+static bool may_use_proxy(const char *url)
+{
+    static const char *const names[] = {"https_proxy", "HTTPS_PROXY",
+                                        "all_proxy", "ALL_PROXY"};
+    bool is_set = false;
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        const char *value = getenv(names[i]);
+        is_set = is_set || (value != NULL && value[0] != '\0');
+    }
+    return is_set && strncmp(url, "https://", strlen("https://")) == 0;
+}
+
+/* Returns NULL, or why there is no complete response. The proxy may be meant
+ * for the object store only, and not reach this server. */
+static const char *send_request(struct call *call, struct http_client *client)
+{
+    struct http_exchange *x = &call->exchange;
+    const char *proxy_error = NULL;
+    if (may_use_proxy(x->url)) {
+        x->connect_timeout_ms = PROXY_CONNECT_MS;
+        if (http_client_send(client, x)) {
+            return NULL;
+        }
+        if (x->status != 0 || !is_wanted(call)) {
+            return x->error;
+        }
+        proxy_error = arena_strdup(&call->arena, x->error);
+    }
+    x->no_proxy = true;
+    x->connect_timeout_ms = 0;
+    if (http_client_send(client, x)) {
+        return NULL;
+    }
+    return proxy_error == NULL
+               ? x->error
+               : arena_printf(&call->arena, "%s (with https_proxy: %s)",
+                              x->error, proxy_error);
+}
+
 static void run_call(struct env_work *job)
 {
     struct call *call = job->arg;
@@ -86,8 +130,7 @@ static void run_call(struct env_work *job)
     if (client == NULL) {
         answer(call, "libcurl.so.4 is not installed");
     } else {
-        bool complete = http_client_send(client, &call->exchange);
-        answer(call, complete ? NULL : call->exchange.error);
+        answer(call, send_request(call, client));
         http_client_free(client);
     }
     release(call);
@@ -133,7 +176,6 @@ void uv_http_send(struct env_http *request)
         .headers = call->headers,
         .form =
             request->form != NULL ? arena_strdup(arena, request->form) : NULL,
-        .no_proxy = true,
         .limit = request->limit,
         .trust = tls_trust_ref(request->trust),
         .arg = call,

@@ -2,6 +2,7 @@
 
 import base64
 import json
+import select
 import socket
 import ssl
 import struct
@@ -51,8 +52,8 @@ class Handler(BaseHTTPRequestHandler):
 class Provider(ThreadingHTTPServer):
     """Serves keys at /realm/keys and tokens for any POST; by HTTPS if it has an authority."""
 
-    def __init__(self, folder: Path, authority: Authority | None) -> None:
-        super().__init__(("127.0.0.1", 0), Handler)
+    def __init__(self, folder: Path, authority: Authority | None, host: str = "127.0.0.1") -> None:
+        super().__init__((host, 0), Handler)
         self.issuer = Issuer(str(folder))
         self.issuer.publish(str(folder / "keys.json"))
         self.keys = json.loads((folder / "keys.json").read_text())
@@ -62,12 +63,43 @@ class Provider(ThreadingHTTPServer):
         self.requested, self.may_respond = threading.Event(), threading.Event()
         self.may_respond.set()
         if authority:
-            authority.issue("provider")
+            authority.issue("provider", f"IP:{host}")
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
             context.load_cert_chain(folder / "provider.crt", folder / "provider.key")
             self.socket = context.wrap_socket(self.socket, server_side=True)
-        self.url = f"{'https' if authority else 'http'}://127.0.0.1:{self.server_address[1]}"
+        self.url = f"{'https' if authority else 'http'}://{host}:{self.server_address[1]}"
         threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
+
+
+class Tunnel(BaseHTTPRequestHandler):
+    server: "EgressProxy"
+
+    def do_CONNECT(self) -> None:
+        self.server.targets.append(self.path)
+        if self.server.behavior == "hangs":
+            self.connection.recv(1)
+            return
+        self.send_response(200 if self.server.behavior == "tunnels" else 403)
+        self.end_headers()
+        with socket.create_connection(self.server.destination) as far:
+            other = {far: self.connection, self.connection: far}
+            while data := (ready := select.select(list(other), [], [])[0][0]).recv(65536):
+                other[ready].sendall(data)
+
+
+class EgressProxy(ThreadingHTTPServer):
+    """Tunnels every CONNECT to one destination, or denies it, or hangs."""
+
+    def __init__(self, behavior: str, destination: tuple[str, int]) -> None:
+        super().__init__(("127.0.0.1", 0), Tunnel)
+        self.behavior, self.destination = behavior, destination
+        self.targets: list[str] = []
+        self.address = f"127.0.0.1:{self.server_address[1]}"
+        threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
+
+    def __exit__(self, *_: object) -> None:
+        self.shutdown()
+        self.server_close()
 
 
 def login(address: str, token: str) -> str:

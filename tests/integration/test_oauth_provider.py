@@ -3,7 +3,7 @@
 import pytest
 from containers import PEER
 from harness import until
-from provider import Provider, login
+from provider import EgressProxy, Provider, login
 from stores import STORE_PASSWORD, Authority
 
 MODULE = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required"
@@ -99,10 +99,24 @@ def test_media_type_redirects_and_padding(containers, provider, ca):
     provider.redirects = {"/a": provider.url + "/b", "/b": "/realm/c?x=/", "/realm/c?x=/": "keys"}
     key = provider.keys["keys"][0]
     key["n"] = key["n"].replace("-", "+").replace("_", "/") + "=="
-    start(containers, provider.url + "/a", ca.pem, https_proxy="http://127.0.0.1:1")  # is ignored
+    start(containers, provider.url + "/a", ca.pem)
     wait_for_keys(containers)
 
     assert try_login(containers, provider) == "accepted"
+
+
+@pytest.mark.parametrize("behavior", ["tunnels", "denies", "hangs", "is down", "is exempted"])
+def test_https_proxy(containers, provider, ca, behavior):
+    """The proxy alone reaches the provider's address. If it fails, the broker connects directly."""
+    with EgressProxy(behavior, provider.server_address) as proxy:
+        url = "https://127.0.0.1:1" if behavior == "tunnels" else provider.url
+        address = "127.0.0.1:1" if behavior == "is down" else proxy.address
+        exempted = "127.0.0.1" if behavior == "is exempted" else ""
+        start(containers, url + "/realm/keys", ca.pem, https_proxy=address, no_proxy=exempted)
+        wait_for_keys(containers)
+
+        assert try_login(containers, provider) == "accepted"
+        assert bool(proxy.targets) == (not behavior.startswith("is "))
 
 
 @pytest.mark.parametrize("problem", ["from HTTPS to HTTP", "too many redirects"])

@@ -159,7 +159,9 @@ static CURLcode set_connection_options(const struct transfer *t,
     SET(NOSIGNAL, 1L);
     SET(HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
     SET(SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2);
-    SET(CONNECTTIMEOUT_MS, CONNECT_TIMEOUT_MS);
+    SET(CONNECTTIMEOUT_MS, t->x->connect_timeout_ms > 0
+                               ? t->x->connect_timeout_ms
+                               : CONNECT_TIMEOUT_MS);
     SET(TIMEOUT_MS, t->x->timeout_ms);
     SET(BUFFERSIZE, TRANSFER_BUFFER_BYTES);
     SET(UPLOAD_BUFFERSIZE, TRANSFER_BUFFER_BYTES);

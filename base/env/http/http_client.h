@@ -12,8 +12,9 @@ struct http_exchange {
     const char *const *headers; /* "name:value" each, and then NULL */
     const char *form;           /* the body of a POST, or of a small PUT */
     bool no_proxy;
-    long timeout_ms; /* 0: none */
-    size_t limit;    /* of `body`; 0: 4 MiB */
+    long timeout_ms;         /* 0: none */
+    long connect_timeout_ms; /* with any proxy and TLS; 0: 10 s */
+    size_t limit;            /* of `body`; 0: 4 MiB */
     /* If set, it replaces the CA file, and must be the same for all exchanges
      * of the client. */
     struct x509_store_st *trust;
