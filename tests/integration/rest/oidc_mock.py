@@ -61,8 +61,8 @@ class MockHandler(Handler):
 
 
 class MockProvider(Provider):
-    def __init__(self, folder: Path, authority: Authority) -> None:
-        super().__init__(folder, authority)
+    def __init__(self, folder: Path, authority: Authority, host: str = "127.0.0.1") -> None:
+        super().__init__(folder, authority, host)
         self.RequestHandlerClass = MockHandler
         self.codes: dict[str, tuple[dict[str, str], str]] = {}
         self.secrets = [CLIENT_SECRET, ACCESS_TOKEN]  # that no log may contain

@@ -6,6 +6,7 @@ from http.cookies import SimpleCookie
 from urllib.parse import parse_qs, urlsplit
 
 import pytest
+from command_line import tool
 from harness import capture, comes_to, run, until
 from oidc_mock import CLIENT_ID, CLIENT_SECRET, MockProvider
 from rest_cluster import create, error_event, follow, ok
@@ -376,3 +377,18 @@ def test_a_wrong_setting_is_an_error(flotilla, port, tmp_path, provider, flags, 
     assert done.returncode > 0
     assert message in done.stderr
     assert CLIENT_SECRET not in done.stdout + done.stderr
+
+
+def test_one_person_is_cut_off_under_both_names(cluster, root, browser):
+    create(root, "leaving")
+    add(root, acl(TOPIC, "leaving", "Role:staff"), member("staff", "Staff"))
+    browser.log_in(sub="leaver", groups=["Staff"])
+    browser.comes_to("/topics/leaving/records", 200)
+    test = "acl test leaver read topic:leaving --group Staff"
+
+    assert "user oidc:leaver" in tool(cluster, "acl deny leaver all topic:*").stderr
+    done = tool(cluster, test)
+    assert (done.returncode, "oidc:leaver, which is allowed" in done.stderr) == (1, True)
+    assert "same person" not in tool(cluster, "acl deny oidc:leaver all topic:*").stderr
+    assert "same person" not in tool(cluster, test).stderr
+    browser.comes_to("/topics/leaving/records", 403)

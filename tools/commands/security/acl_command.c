@@ -17,13 +17,11 @@
 #include "schema/create_acls.h"
 #include "schema/delete_acls.h"
 #include "schema/describe_acls.h"
-#include "tools/client/address.h"
 #include "tools/client/metadata.h"
 #include "tools/client/request.h"
 #include "tools/cli/output.h"
 #include "tools/cli/row.h"
 #include "tools/commands/security/user_command.h"
-#include "tools/query/configs.h"
 #include "tools/query/permissions.h"
 #include "tools/query/risks.h"
 #include "tools/query/role_support.h"
@@ -290,6 +288,31 @@ static void check_user(const struct cli *cli, const struct acl *acl,
     }
 }
 
+static void warn_of_undenied_identity(const struct cli *cli,
+                                      const struct acl *acl,
+                                      struct arena *arena)
+{
+    struct acl_settings settings;
+    (void)acl_try_settings(cli, &settings);
+    mem_free(settings.super_users);
+    const char *other = acl_other_identity(&settings, acl->principal, arena);
+    if (other == NULL) {
+        return;
+    }
+    struct acls acls = {0};
+    struct acl same = *acl;
+    same.principal = arena_printf(arena, PRINCIPAL_USER "%s", other);
+    if (!role_try_acls(cli, acl_describe_request(same.principal), &acls) ||
+        !acls_have(&acls, &same)) {
+        cli_fail(cli, EXIT_DONE,
+                 "Warning: With single sign-on, the same person can be the "
+                 "user %s, which this ACL does not deny. Repeat the command "
+                 "for that user.",
+                 other);
+    }
+    acls_clear(&acls);
+}
+
 static int create(const struct cli *cli, const struct acl *acl)
 {
     struct create_acls_request_creation creation = acl_to_wire(acl);
@@ -365,6 +388,9 @@ static int add(struct cli *cli, enum acl_permission permission)
     }
     if (status == EXIT_DONE) {
         status = preview_and_create(cli, &acl);
+    }
+    if (status == EXIT_DONE && permission == ACL_DENY && role == NULL) {
+        warn_of_undenied_identity(cli, &acl, &arena);
     }
     arena_free(&arena);
     return status;
@@ -644,93 +670,19 @@ int acl_list_run(struct cli *cli)
 }
 
 /* ---- test ---------------------------------------------------------------- */
-#define SUPER "super.users"
-#define WITHOUT "allow.everyone.if.no.acl.found"
-
-static const char *take_settings(const struct cli *cli,
-                                 const struct rd_kafka_metadata_broker *broker,
-                                 int timeout_ms, struct arena *a,
-                                 struct acl_settings *out)
-{
-    char address[ADDRESS_TEXT_SIZE];
-    struct wire_str keys[] = {WIRE_STR(SUPER), WIRE_STR(WITHOUT)};
-    struct describe_configs_request_resource resource = {
-        RESOURCE_BROKER, wire_str_of(arena_printf(a, "%d", broker->id)), keys,
-        2};
-    const struct describe_configs_request in = {.resources = &resource,
-                                                .n_resources = 1};
-    struct describe_configs_response r;
-    const struct client_request call = {.cli = cli,
-                                        .address = address,
-                                        .timeout_ms = timeout_ms,
-                                        .api = API_DESCRIBE_CONFIGS,
-                                        .version = 1};
-    address_write(broker->host, broker->port, address);
-    if (!client_request(&call, &in, a, &r)) {
-        return client_why();
-    }
-    if (r.n_results != 1 || r.results->error_code != KAFKA_NONE) {
-        return r.n_results != 1 ? "the response is incomplete"
-                                : rd_kafka_err2str(r.results->error_code);
-    }
-    struct wire_str super = configs_value(r.results, SUPER);
-    out->super_users = super.n < 0 ? NULL : mem_strdup(client_text(a, super));
-    out->allow_without = wire_str_is(configs_value(r.results, WITHOUT), "true");
-    return NULL;
-}
-
-/* Reads the settings from the first broker that returns them. All brokers
- * should have the same values. */
-static bool read_settings(const struct cli *cli, struct acl_settings *out,
-                          bool optional, int *status)
-{
-    const struct rd_kafka_metadata *m =
-        optional ? client_try_metadata(cli, client_lookup_ms(cli))
-                 : client_metadata(cli, status);
-    const char *problem = "no broker is listed";
-    struct arena arena = {0};
-    memset(out, 0, sizeof *out);
-    for (int i = 0; m != NULL && problem != NULL && i < m->broker_cnt; i++) {
-        problem =
-            take_settings(cli, &m->brokers[i],
-                          optional ? client_lookup_ms(cli) : 0, &arena, out);
-    }
-    if (m != NULL && problem != NULL && !optional) {
-        *status = cli_fail(
-            cli, client_timeout_ms(cli) > 1 ? EXIT_FAILED : EXIT_TIMED_OUT,
-            "Cannot read " SUPER " from the broker's configuration: %s.",
-            problem);
-    }
-    arena_free(&arena);
-    client_metadata_free(m);
-    return problem == NULL;
-}
-
-bool acl_read_settings(const struct cli *cli, struct acl_settings *out,
-                       int *status)
-{
-    return read_settings(cli, out, false, status);
-}
-
-bool acl_try_settings(const struct cli *cli, struct acl_settings *out)
-{
-    int status;
-    return read_settings(cli, out, true, &status);
-}
-
 static json_t *why(const struct acl_decision *d, bool super, bool of_cluster)
 {
     if (super) {
-        return json_string("the user is a super user (" SUPER ")");
+        return json_string("the user is a super user (" ACL_SUPER_KEY ")");
     }
     if (d->by == NULL && of_cluster) {
-        return json_string("the cluster has no ACLs (" WITHOUT ")");
+        return json_string("the cluster has no ACLs (" ACL_OPEN_KEY ")");
     }
     if (d->by == NULL) {
-        return json_string(d->about     ? "no ACL allows the operation"
-                           : d->allowed ? "the resource has no ACLs (" WITHOUT
-                                          ")"
-                                        : "the resource has no ACLs");
+        return json_string(d->about ? "no ACL allows the operation"
+                           : d->allowed
+                               ? "the resource has no ACLs (" ACL_OPEN_KEY ")"
+                               : "the resource has no ACLs");
     }
     return acl_row(d->by);
 }
@@ -938,9 +890,10 @@ static int decide(const struct cli *cli, const struct acls *acls,
     bool super =
         authorizer_is_super(super_users, q->user, (struct name_list){0});
     const char *role = super ? NULL : super_role(super_users, q->roles);
-    json_t *because = role != NULL
-                          ? json_string("the role is a super user (" SUPER ")")
-                          : why(&d, super, of_cluster);
+    json_t *because =
+        role != NULL
+            ? json_string("the role is a super user (" ACL_SUPER_KEY ")")
+            : why(&d, super, of_cluster);
     super |= role != NULL;
     if (!super && d.by != NULL) {
         role = principal_name(d.by->principal, PRINCIPAL_ROLE);
@@ -955,6 +908,36 @@ static int decide(const struct cli *cli, const struct acls *acls,
     }
     arena_free(&arena);
     return super || d.allowed ? EXIT_DONE : EXIT_FAILED;
+}
+
+/* Call after a denial. The other identity has the same groups. */
+static void warn_of_allowed_identity(const struct cli *cli,
+                                     const struct acls *acls,
+                                     const struct acl_settings *settings,
+                                     struct acl_question q, struct subject s)
+{
+    struct arena arena = {0};
+    bool of_cluster;
+    const char *other = acl_other_identity(settings, s.principal, &arena);
+    if (other != NULL) {
+        q.user = wire_str_of(other);
+        q.roles = roles_resolve(acls, q.user, s.groups, &arena);
+    }
+    if (other != NULL &&
+        (decide_as_brokers(acls, q, &of_cluster).allowed ||
+         (settings->super_users != NULL &&
+          authorizer_is_super(settings->super_users, q.user, q.roles)))) {
+        cli_fail(cli, EXIT_DONE,
+                 "Warning: With single sign-on, the same person can be the "
+                 "user %s, which is allowed.",
+                 other);
+    } else if (other != NULL && s.groups.size == 0) {
+        cli_fail(cli, EXIT_DONE,
+                 "With single sign-on, the same person can be the user %s. "
+                 "Test that user too, with --group for the person's groups.",
+                 other);
+    }
+    arena_free(&arena);
 }
 
 int acl_test_run(struct cli *cli)
@@ -997,6 +980,9 @@ int acl_test_run(struct cli *cli)
         status = decide(
             cli, &acls,
             settings.super_users != NULL ? settings.super_users : "", &q, &s);
+        if (status == EXIT_FAILED) {
+            warn_of_allowed_identity(cli, &acls, &settings, q, s);
+        }
     }
     mem_free(settings.super_users);
     acls_clear(&acls);

@@ -4,6 +4,7 @@
 
 #include "metadata/security/acl.h"
 #include "tools/cli/output.h"
+#include "tools/commands/security/acl_settings.h"
 #include "tools/query/role_support.h"
 
 extern const struct cli_option acl_options[];
@@ -24,16 +25,5 @@ void acl_print_rows(const struct cli *cli, json_t *rows);
 /* Adds the cluster's ACLs and memberships to `out`. On failure, prints an error
  * and sets *status. */
 bool acl_read_all(const struct cli *cli, struct acls *out, int *status);
-
-/* The broker settings that authorization depends on, besides the ACLs. */
-struct acl_settings {
-    char *super_users;  /* may be NULL; the caller frees it */
-    bool allow_without; /* allow.everyone.if.no.acl.found */
-};
-/* On failure, prints an error and sets *status. */
-bool acl_read_settings(const struct cli *cli, struct acl_settings *out,
-                       int *status);
-/* The same, for a user who may lack the permission, which is no error. */
-bool acl_try_settings(const struct cli *cli, struct acl_settings *out);
 
 #endif
