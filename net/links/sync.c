@@ -44,6 +44,8 @@ static const round_stage sync_stages[] = {
     stage_read_acls,
     stage_plan_added_acls,
     stage_read_local_roles,
+    stage_plan_deny_members,
+    stage_plan_deny_acls,
     stage_plan_removed_acls,
     stage_plan_members,
     stage_hold_back_grants,

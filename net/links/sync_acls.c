@@ -21,7 +21,7 @@ void acl_sync_free(struct acl_sync *acls)
 {
     if (acls != NULL) {
         acls_clear(&acls->source);
-        acls_clear(&acls->placeholders);
+        acls_clear(&acls->restrictions);
         acls_clear(&acls->grants);
         for (int i = 0; i < ACL_PHASES; i++) {
             acls_clear(&acls->changes[i]);
@@ -201,6 +201,11 @@ bool stage_plan_added_acls(struct round *round)
     return round->cursor < end;
 }
 
+static bool is_wanted(const struct acl_sync *acls, const struct acl *acl)
+{
+    return acls_have(&acls->source, acl) || acls_have(&acls->restrictions, acl);
+}
+
 /* Returns false if the ACL is gone, or no longer the link's to remove. */
 static bool plan_removal(struct survey *s, const struct acl *acl)
 {
@@ -230,7 +235,7 @@ bool stage_plan_removed_acls(struct round *round)
         return false;
     }
     const struct acl acl = copied->list[round->cursor];
-    if (acls_have(&s->acls->source, &acl) || plan_removal(s, &acl)) {
+    if (is_wanted(s->acls, &acl) || plan_removal(s, &acl)) {
         round->cursor++;
     } else {
         (void)acls_remove(copied, &acl);
@@ -342,11 +347,6 @@ static void add_local_only(struct survey *s, const struct acl *acl)
         struct grant_texts texts = texts_of(acl);
         s->acls->grants_fingerprint += fingerprint_add(1, &texts, sizeof texts);
     }
-}
-
-static bool is_wanted(const struct acl_sync *acls, const struct acl *acl)
-{
-    return acls_have(&acls->source, acl) || acls_have(&acls->placeholders, acl);
 }
 
 bool stage_count_local_acls(struct round *round)

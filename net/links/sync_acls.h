@@ -28,7 +28,8 @@ struct acl_sync {
     const struct describe_acls_response *response;
     int next;           /* index of the next ACL within the current resource */
     struct acls source; /* all ACLs in the response */
-    struct acls placeholders; /* for the Allow ACLs that are held back */
+    /* The link's own: deny roles, and placeholders for held back ACLs. */
+    struct acls restrictions;
 
     struct acls changes[ACL_PHASES];
     enum acl_phase phase;

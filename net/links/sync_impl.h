@@ -338,6 +338,8 @@ void acl_sync_free(struct acl_sync *acls);
 
 /* ---- sync_roles.c ---- */
 bool stage_read_local_roles(struct round *round);
+bool stage_plan_deny_members(struct round *round);
+bool stage_plan_deny_acls(struct round *round);
 bool stage_plan_members(struct round *round);
 bool stage_hold_back_grants(struct round *round);
 bool stage_report_roles(struct round *round);

@@ -4,7 +4,8 @@
  * The link copies the members of each role that has an ACL in its scope, unless
  * the role is local: it is in super.users, or has an ACL here that the link
  * would not have copied. Otherwise the source could decide who has permissions
- * beyond the link's resources. */
+ * beyond the link's resources. The Deny ACLs of a local role reach its missing
+ * members through a deny role, which has only those ACLs and members. */
 #include <utlist.h>
 
 #include "base/assert.h"
@@ -15,6 +16,7 @@
 
 /* The principal of a placeholder ACL. It matches no client. */
 #define PLACEHOLDER "Link:held-back"
+#define DENY_ROLE PRINCIPAL_ROLE "link-deny."
 
 struct synced_role {
     char *principal;
@@ -22,6 +24,7 @@ struct synced_role {
     bool is_selected, denies;
     /* From the ACLs of this cluster. */
     bool is_super, is_in_scope_here, denies_here, denies_out_of_scope;
+    bool allows;              /* here or on the source */
     bool has_revoked_grant;   /* which this round removes */
     bool has_revoked_member;  /* which this round removes */
     const char *local_acl;    /* the first that makes the role local */
@@ -30,6 +33,8 @@ struct synced_role {
     int n_missing;
     const char *first_missing;
     bool misses_group;
+    const struct synced_role *deny_role; /* NULL: it has none */
+    bool deny_role_is_incomplete;
     /* The Allow ACLs that are held back because of this role. */
     struct held_acls {
         int n;
@@ -105,6 +110,7 @@ void roles_note_source_acl(struct survey *s, const struct acl *acl)
         return;
     }
     role->is_selected = true;
+    role->allows |= acl->permission == ACL_ALLOW;
     if (acl->permission == ACL_DENY) {
         struct role_denial *d = arena_alloc(&s->round.arena, sizeof *d);
         *d = (struct role_denial){copy_acl(acl, &s->round.arena), role, NULL};
@@ -126,6 +132,7 @@ static void note_local_acl(struct survey *s, const struct acl *acl)
     bool is_copied = acls_have(&s->task->copied_acls, acl);
     role->is_in_scope_here |= in_scope;
     role->denies_here |= denies;
+    role->allows |= !denies;
     role->denies_out_of_scope |= denies && !in_scope;
     role->has_revoked_grant |= in_scope && is_extra_grant && is_copied;
     if (role->local_acl == NULL &&
@@ -226,6 +233,11 @@ static bool is_member_here(const struct survey *s, const struct acl *membership)
            acls_have(image_acls(survey_image(s)), membership);
 }
 
+static bool has_deny_role(const struct synced_role *role)
+{
+    return role->deny_role != NULL && !role->deny_role_is_incomplete;
+}
+
 static void plan_member(struct survey *s, struct synced_role *role,
                         const struct acl *membership)
 {
@@ -249,7 +261,7 @@ static void plan_member(struct survey *s, struct synced_role *role,
     }
     role->misses_group |=
         principal_name(membership->principal, PRINCIPAL_GROUP) != NULL;
-    acls->roles.lacks_denied_members |= role->denies;
+    acls->roles.lacks_denied_members |= role->denies && !has_deny_role(role);
 }
 
 /* The next of the source's ACLs, or NULL. A stage for roles has nothing to do
@@ -271,6 +283,72 @@ bool stage_plan_members(struct round *round)
         if (role != NULL && role->is_selected) {
             plan_member(s, role, acl);
         }
+    }
+    return acl != NULL;
+}
+
+/* ---- deny roles ---------------------------------------------------------- */
+/* Syncs a restriction as if the source had it, so that it goes when it is no
+ * longer needed. Returns false if there are too many. */
+static bool add_restriction(struct survey *s, const struct acl *acl)
+{
+    (void)acls_add(&s->acls->restrictions, acl);
+    (void)acls_add(&s->task->copied_acls, acl);
+    if (!acls_have(image_acls(survey_image(s)), acl)) {
+        (void)acls_add(&s->acls->changes[PHASE_ADD_DENIALS], acl);
+    }
+    return acls_have(&s->acls->restrictions, acl);
+}
+
+/* Returns NULL if a member of the deny role would gain something. */
+static const struct synced_role *deny_role_of(struct survey *s,
+                                              const struct synced_role *role)
+{
+    const char *principal =
+        arena_printf(&s->round.arena, DENY_ROLE "%s",
+                     principal_name(role->principal, PRINCIPAL_ROLE));
+    const struct synced_role *deny_role = add_role(s, principal);
+    return deny_role->allows || deny_role->is_super ||
+                   strlen(principal) > ACL_TEXT_MAX
+               ? NULL
+               : deny_role;
+}
+
+bool stage_plan_deny_members(struct round *round)
+{
+    struct survey *s = survey_of(round);
+    const struct acl *acl = next_of_source(s);
+    if (acl == NULL || !s->acls->source_has_roles || !s->acls->has_roles ||
+        !acl_is_membership(acl) || is_member_here(s, acl)) {
+        return acl != NULL;
+    }
+    struct synced_role *role = find_role(s, acl->name);
+    if (role == NULL || !role->denies || copies_members(s, role)) {
+        return true;
+    }
+    if (role->deny_role == NULL && !role->deny_role_is_incomplete) {
+        role->deny_role = deny_role_of(s, role);
+    }
+    struct acl member = *acl;
+    if (role->deny_role != NULL) {
+        member.name = role->deny_role->principal;
+    }
+    role->deny_role_is_incomplete |=
+        role->deny_role == NULL || !add_restriction(s, &member);
+    return true;
+}
+
+bool stage_plan_deny_acls(struct round *round)
+{
+    struct survey *s = survey_of(round);
+    const struct acl *acl = next_of_source(s);
+    struct synced_role *role = acl != NULL && acl->permission == ACL_DENY
+                                   ? find_role(s, acl->principal)
+                                   : NULL;
+    if (role != NULL && role->deny_role != NULL && acl_is_in_scope(s, acl)) {
+        struct acl denial = *acl;
+        denial.principal = role->deny_role->principal;
+        role->deny_role_is_incomplete |= !add_restriction(s, &denial);
     }
     return acl != NULL;
 }
@@ -308,7 +386,8 @@ static struct synced_role *find_unenforced_denial(struct survey *s,
         s->acls->roles.lacks_denied_members ? s->acls->roles.denials : NULL;
     for (int n = 1; d != NULL; d = d->next, n++) {
         s->round.work += n % 64 == 0;
-        if (d->role->n_missing > 0 && plan_denial_limits(&d->acl, grant) &&
+        if (d->role->n_missing > 0 && !has_deny_role(d->role) &&
+            plan_denial_limits(&d->acl, grant) &&
             can_reach_missing(s, d->role, grant)) {
             return d->role;
         }
@@ -317,8 +396,7 @@ static struct synced_role *find_unenforced_denial(struct survey *s,
 }
 
 /* With allow.everyone.if.no.acl.found, a resource whose only ACL is held back
- * would be open to everyone. An ACL that matches no client keeps it closed. It
- * is synced as if the source had it, so it goes when it is no longer needed. */
+ * would be open to everyone. An ACL that matches no client keeps it closed. */
 static void keep_closed(struct survey *s, const struct acl *grant)
 {
     static char principal[] = PLACEHOLDER, host[] = "*";
@@ -333,12 +411,8 @@ static void keep_closed(struct survey *s, const struct acl *grant)
                             "allow.everyone.if.no.acl.found")) {
         return;
     }
-    (void)acls_add(&s->acls->placeholders, &placeholder);
-    (void)acls_add(&s->task->copied_acls, &placeholder);
+    (void)add_restriction(s, &placeholder);
     (void)acls_remove(&s->acls->changes[PHASE_REMOVE_DENIALS], &placeholder);
-    if (!acls_have(image_acls(survey_image(s)), &placeholder)) {
-        (void)acls_add(&s->acls->changes[PHASE_ADD_DENIALS], &placeholder);
-    }
 }
 
 static void count_held(struct survey *s, struct held_acls *held,
@@ -407,6 +481,13 @@ static void report_role(struct survey *s, const struct synced_role *role)
                       "%d member(s), such as %s, are not copied, because %s.",
                       role->n_missing, role->first_missing,
                       why_not_copied(s, role));
+    }
+    if (has_deny_role(role)) {
+        survey_notice(
+            s, false, "role", name,
+            "Its Deny ACLs apply to the missing members through the "
+            "role %s.",
+            principal_name(role->deny_role->principal, PRINCIPAL_ROLE));
     }
     if (role->for_denial.n > 0) {
         survey_notice(s, true, "role", name,

@@ -221,6 +221,38 @@ START_TEST(test_denial_without_its_members__holds_back_what_it_limits)
 }
 END_TEST
 
+START_TEST(test_denial_of_a_local_role__costs_no_other_team_its_access)
+{
+    begin("");
+    add(&b, ALLOW("Role:ops", "own"));
+    add(&a, ALLOW("Role:team", "t+"));
+    add(&a, MEMBER("team", "Group:Team"));
+    add(&a, DENY("Role:ops", "t"));
+    EVENTUALLY(may(&b, "eve", "Team", ACL_READ, "t"));
+    add(&a, MEMBER("ops", "User:eve"));
+    EVENTUALLY(site_has_notice(&b, "role:ops", "link-deny.ops"));
+    several_rounds();
+    ck_assert(may(&b, "ann", "Team", ACL_READ, "t"));
+    ck_assert(may(&b, "eve", "Team", ACL_READ, "t2"));
+    ck_assert(!may(&b, "eve", "Team", ACL_READ, "t") && !reads("eve", "own"));
+    log_index settled = image_version(site_image(&b));
+    several_rounds();
+    ck_assert_uint_eq(image_version(site_image(&b)).v, settled.v);
+
+    /* The deny role must never grant anything. */
+    add(&b, ALLOW("Role:link-deny.ops", "own"));
+    add(&a, MEMBER("ops", "User:bob"));
+    EVENTUALLY(!may(&b, "bob", "Team", ACL_READ, "t"));
+    several_rounds();
+    ck_assert(!reads("bob", "own") && !may(&b, "eve", "Team", ACL_READ, "t"));
+    drop(&b, ALLOW("Role:link-deny.ops", "own"));
+    drop(&a, MEMBER("ops", "User:eve"));
+    drop(&a, MEMBER("ops", "User:bob"));
+    EVENTUALLY(may(&b, "eve", "Team", ACL_READ, "t"));
+    EVENTUALLY(image_acls(site_image(&b))->n == 4);
+}
+END_TEST
+
 START_TEST(test_failback__removes_the_members_that_were_removed)
 {
     begin("");
@@ -333,6 +365,8 @@ int main(void)
     tcase_add_test(tc, test_local_member__holds_back_the_grants_of_its_role);
     tcase_add_loop_test(
         tc, test_denial_without_its_members__holds_back_what_it_limits, 0, 2);
+    tcase_add_test(tc,
+                   test_denial_of_a_local_role__costs_no_other_team_its_access);
     tcase_add_test(tc, test_failback__removes_the_members_that_were_removed);
     tcase_add_loop_test(
         tc, test_random_changes__never_allow_what_the_source_denies, 0, 4);
