@@ -61,6 +61,8 @@ enum level {
     LEVEL_ROLL_ENTRIES,
     /* A checkpoint can list only changes (raft/log/checkpoint/delta.h). */
     LEVEL_CHECKPOINT_DELTAS = LEVEL_ROLL_ENTRIES,
+    /* The metadata bounds each topic's last use (topic_uses.h). */
+    LEVEL_TOPIC_USES = LEVEL_ROLL_ENTRIES,
     LEVEL_END
 };
 #define LEVEL_OLDEST LEVEL_NONE

@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/log/log.h"
 #include "base/mem.h"
+#include "metadata/controller/use_records.h"
 #include "metadata/member/quorum_recovery.h"
 #include "metadata/metadata_impl.h"
 #include "metadata/placement/drain.h"
@@ -680,6 +681,7 @@ enum err metadata_new(const struct metadata_options *options,
     transport_serve(t, RPC_BROKER_HEARTBEAT, sessions_serve_heartbeat, m);
     transport_serve(t, RPC_BROKER_LEVELS, level_report_serve, m);
     transport_serve(t, RPC_JOIN, join_serve, m);
+    transport_serve(t, RPC_TOPIC_USES, use_records_serve, m);
     enum err e = begin(m);
     if (e != ERR_OK) {
         metadata_free(m);
@@ -720,6 +722,7 @@ void metadata_free(struct metadata *m)
     transport_serve(t, RPC_BROKER_HEARTBEAT, NULL, NULL);
     transport_serve(t, RPC_BROKER_LEVELS, NULL, NULL);
     transport_serve(t, RPC_JOIN, NULL, NULL);
+    transport_serve(t, RPC_TOPIC_USES, NULL, NULL);
     heartbeat_stop(m);
     old_snapshots_stop(m);
     controller_free(m);

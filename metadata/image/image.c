@@ -110,6 +110,7 @@ void image_clear_lists(struct image *image)
     link_set_clear(&image->links);
     tier_state_clear(&image->tier);
     image->registry = (struct registry_ownership){0};
+    image->uses = (struct topic_uses){0};
     features_clear(image);
     joined_clear(image);
     requests_clear(image);

@@ -103,6 +103,7 @@ struct image_topic {
     /* The index of the entry that last set `tiered`; 0: it was never tiered. */
     uint64_t tier_version;
     struct tier_sources tier_sources;
+    int64_t used_until_ms; /* see topic_uses.h; 0: not recorded yet */
 };
 
 /* A feature of the cluster at a version other than the one that its level

@@ -226,6 +226,7 @@ static void topic_replace(const struct applying *a, struct topic_node *node,
     struct image_partition *before = topic->partitions;
     topic->partitions = NULL;
     topic_fill(topic, r);
+    topic->used_until_ms = 0; /* follows later in the dump */
     node->stale = false;
     if (topic->n_partitions > n_before) {
         changed(a, IMAGE_PARTITIONS_ADDED, NULL, topic, n_before);
@@ -818,6 +819,18 @@ static void apply_dump_end(const struct applying *a)
     changed(a, IMAGE_BROKER_CONFIG, NULL, NULL, -1);
 }
 
+static void apply_uses(struct image *image, const struct record_uses *r)
+{
+    image->uses = r->uses;
+    for (uint32_t i = 0; i < r->n; i++) {
+        const struct topic_use_bound *bound = &r->bounds[i];
+        struct topic_node *node = image_find_topic_by_id(image, &bound->topic);
+        if (node != NULL && node->topic.used_until_ms < bound->until_ms) {
+            node->topic.used_until_ms = bound->until_ms;
+        }
+    }
+}
+
 static void apply_record(const struct applying *a, struct record *r)
 {
     struct image *image = a->image;
@@ -922,6 +935,9 @@ static void apply_record(const struct applying *a, struct record *r)
         case RECORD_REGISTRY:
             image->registry = r->u.registry;
             break;
+        case RECORD_TOPIC_USES:
+            apply_uses(image, &r->u.uses);
+            break;
         case RECORD_TIER:
             apply_tier(a, r->u.tier);
             break;
@@ -982,6 +998,7 @@ static bool may_stay_in_log(enum record_type type)
         case RECORD_PRODUCER_RANGES:
         case RECORD_REQUEST:
         case RECORD_AUDIT:
+        case RECORD_TOPIC_USES:
             return true;
         default:
             return false;

@@ -4,6 +4,8 @@
 
 #include "metadata/image/image_impl.h"
 
+#define BOUNDS_PER_RECORD 256
+
 struct dumping {
     struct buffer batch;
     void (*each)(void *arg, const uint8_t *record, size_t size);
@@ -109,6 +111,26 @@ static void dump_topics(const struct image *image, struct dumping *d)
     }
 }
 
+static void dump_uses(const struct image *image, struct dumping *d)
+{
+    const int n_stored = image->n_topics + image->n_deleted;
+    struct topic_use_bound bounds[BOUNDS_PER_RECORD];
+    int at = 0;
+    if (image->uses.since_ms == 0) {
+        return;
+    }
+    do {
+        size_t n = 0;
+        for (; at < n_stored && n < BOUNDS_PER_RECORD; at++) {
+            const struct image_topic *topic = image->topics[at];
+            bounds[n++] =
+                (struct topic_use_bound){topic->id, topic->used_until_ms};
+        }
+        record_put_topic_uses(dump_next(d), image->uses, bounds, n);
+        dump_emit(d);
+    } while (at < n_stored);
+}
+
 static void dump_registry(const struct image *image, struct dumping *d)
 {
     if (!uuid_is_zero(&image->registry.topic) ||
@@ -188,6 +210,7 @@ void image_dump(const struct image *image,
     dump_links(image, &d);
     dump_registry(image, &d);
     dump_topics(image, &d);
+    dump_uses(image, &d);
     dump_moves(image, &d);
     tier_state_dump(&image->tier, dump_tier_record, &d);
     dump_joined(image, &d);

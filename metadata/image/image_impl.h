@@ -64,6 +64,7 @@ struct image {
     struct link_set links;
     struct tier_state tier;
     struct registry_ownership registry;
+    struct topic_uses uses;
     struct reassignments moves;
     bool loading;                /* a dump is being loaded */
     struct image_joined *joined; /* sorted by replica id */

@@ -460,6 +460,21 @@ void record_put_registry(struct buffer *b,
     record_end(b, body);
 }
 
+void record_put_topic_uses(struct buffer *b, struct topic_uses uses,
+                           const struct topic_use_bound *bounds, size_t n)
+{
+    ASSERT(n <= TOPIC_USES_MAX);
+    size_t body = record_begin(b, RECORD_TOPIC_USES);
+    codec_put_u64(b, (uint64_t)uses.since_ms);
+    codec_put_u64(b, (uint64_t)uses.written_ms);
+    codec_put_u32(b, (uint32_t)n);
+    for (size_t i = 0; i < n; i++) {
+        codec_put_uuid(b, &bounds[i].topic);
+        codec_put_u64(b, (uint64_t)bounds[i].until_ms);
+    }
+    record_end(b, body);
+}
+
 void record_put_tier(struct buffer *b, const struct tier_record *record)
 {
     size_t body = record_begin(b, RECORD_TIER);
@@ -695,6 +710,26 @@ static void get_link_record(struct reader *r, struct record *out)
     }
 }
 
+/* Times are limited, so that adding a period cannot overflow. */
+static int64_t get_use_time(struct reader *r)
+{
+    uint64_t ms = codec_get_u64(r);
+    r->bad = r->bad || ms > INT64_MAX / 2;
+    return (int64_t)ms;
+}
+
+static void get_uses(struct reader *r, struct record_uses *out)
+{
+    out->uses.since_ms = get_use_time(r);
+    out->uses.written_ms = get_use_time(r);
+    out->n = codec_get_count(r, sizeof(struct uuid) + 8, TOPIC_USES_MAX);
+    out->bounds = mem_zalloc((out->n + 1) * sizeof *out->bounds);
+    for (uint32_t i = 0; i < out->n; i++) {
+        out->bounds[i].topic = codec_get_uuid(r);
+        out->bounds[i].until_ms = get_use_time(r);
+    }
+}
+
 static void get_body(struct reader *r, struct record *out)
 {
     switch (out->type) {
@@ -816,6 +851,9 @@ static void get_body(struct reader *r, struct record *out)
             out->u.registry.topic = codec_get_uuid(r);
             out->u.registry.lineage = codec_get_uuid(r);
             break;
+        case RECORD_TOPIC_USES:
+            get_uses(r, &out->u.uses);
+            break;
         case RECORD_TIER:
             out->u.tier = tier_record_get(r);
             break;
@@ -830,7 +868,8 @@ static void get_body(struct reader *r, struct record *out)
 
 unsigned record_level(enum record_type type)
 {
-    return type >= RECORD_REGISTRY      ? LEVEL_SCHEMAS
+    return type >= RECORD_TOPIC_USES    ? LEVEL_TOPIC_USES
+           : type >= RECORD_REGISTRY    ? LEVEL_SCHEMAS
            : type >= RECORD_TIER        ? LEVEL_RECOVERY
            : type >= RECORD_LINK        ? LEVEL_LINKS
            : type >= RECORD_BROKER_DIRS ? LEVEL_DIRECTORIES
@@ -852,7 +891,7 @@ enum err record_next(struct reader *r, struct record *out)
     if (body == NULL) {
         return ERR_CORRUPT;
     }
-    if (type > RECORD_REGISTRY) {
+    if (type > RECORD_TOPIC_USES) {
         r->bad = true;
         return ERR_UNSUPPORTED;
     }
@@ -869,6 +908,10 @@ enum err record_next(struct reader *r, struct record *out)
 
 void record_free(struct record *record)
 {
+    if (record->type == RECORD_TOPIC_USES) {
+        mem_free(record->u.uses.bounds);
+        record->u.uses.bounds = NULL;
+    }
     if (record->type == RECORD_TOPIC || record->type == RECORD_TOPIC_MEMBERS ||
         record->type == RECORD_PARTITIONS ||
         record->type == RECORD_TOPIC_HISTORY ||

@@ -65,6 +65,8 @@
  * 35 TOPIC_WITH_HISTORY as TOPIC_MEMBERS, then history; only in dumps
  * 36 TIER          see metadata/tier/tier_state.h; LEVEL_RECOVERY
  * 37 REGISTRY      uuid topic (zero: none), uuid lineage; LEVEL_SCHEMAS
+ * 38 TOPIC_USES    i64 since, i64 written, u32 count, each uuid topic, i64
+ *                  until; LEVEL_TOPIC_USES
  *
  * replicas: u8 count, each u64 id and i32 node. partitions: u32 count; each:
  * replicas, i32 leader, i32 epoch. configs: u32 count; each text name, text
@@ -82,6 +84,7 @@
 #include "base/feature_level.h"
 #include "metadata/image/image.h"
 #include "metadata/image/topic_history.h"
+#include "metadata/image/topic_uses.h"
 #include "metadata/registry/registry_topic.h"
 
 #define RECORD_FORMAT 1
@@ -123,7 +126,8 @@ enum record_type {
     RECORD_TOPIC_HISTORY = 34,
     RECORD_TOPIC_WITH_HISTORY = 35,
     RECORD_TIER = 36,
-    RECORD_REGISTRY = 37
+    RECORD_REGISTRY = 37,
+    RECORD_TOPIC_USES = 38
 };
 
 struct record_config {
@@ -229,6 +233,12 @@ struct record_request {
     uint32_t size;
 };
 
+struct record_uses {
+    struct topic_uses uses;
+    struct topic_use_bound *bounds; /* owned */
+    uint32_t n;
+};
+
 /* A decoded record: `type` selects the member of `u`. Texts point into the
  * bytes that it was decoded from. */
 struct record {
@@ -254,6 +264,7 @@ struct record {
         struct record_request request;
         struct tier_record *tier; /* owned */
         struct registry_ownership registry;
+        struct record_uses uses;
     } u;
 };
 
@@ -321,6 +332,8 @@ void record_put_topic_tiered(struct buffer *b, const struct uuid *id,
                              bool tiered);
 void record_put_registry(struct buffer *b,
                          const struct registry_ownership *registry);
+void record_put_topic_uses(struct buffer *b, struct topic_uses uses,
+                           const struct topic_use_bound *bounds, size_t n);
 void record_put_dump_begin(struct buffer *b);
 void record_put_dump_end(struct buffer *b);
 

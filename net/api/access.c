@@ -25,6 +25,16 @@ struct name_list access_roles(const struct request *rq)
                             client->groups);
 }
 
+static struct acl_question question_of(const struct request *rq, enum access op,
+                                       enum acl_resource type)
+{
+    return (struct acl_question){.user = rq->client->principal,
+                                 .roles = access_roles(rq),
+                                 .host = rq->client->host,
+                                 .operation = (enum acl_operation)op,
+                                 .resource = type};
+}
+
 bool access_allows(const struct request *rq, enum access op,
                    enum acl_resource type, struct wire_str name)
 {
@@ -34,13 +44,16 @@ bool access_allows(const struct request *rq, enum access op,
     if (authorizer == NULL || op == ACCESS_GRANTED || rq->client->internal) {
         return true;
     }
-    struct acl_question q = {.user = rq->client->principal,
-                             .roles = access_roles(rq),
-                             .host = rq->client->host,
-                             .operation = (enum acl_operation)op,
-                             .resource = type,
-                             .name = name};
+    struct acl_question q = question_of(rq, op, type);
+    q.name = name;
     return authorizer_allows(authorizer, image_acls(rq->shard->image), &q);
+}
+
+struct name_list access_named_groups(const struct broker_shard *s,
+                                     struct name_list groups,
+                                     struct arena *arena)
+{
+    return roles_named_groups(image_acls(s->image), groups, arena);
 }
 
 bool access_is_super_user(const struct broker_shard *s, struct wire_str user)
@@ -152,26 +165,16 @@ enum kafka_error access_write_offsets(const struct request *rq,
                : KAFKA_NONE;
 }
 
-/* Tries one name for each pattern, and one that matches only the wildcard. No
- * topic has a '*' in its name, so PREFIX* matches no longer pattern. */
 static bool find_denied(const struct request *rq, enum access op,
                         enum acl_resource type, char name[ACL_TEXT_MAX + 2])
 {
-    const struct acls *acls = image_acls(rq->shard->image);
-    snprintf(name, ACL_TEXT_MAX + 2, "*");
-    bool allowed = access_allows(rq, op, type, wire_str_of(name));
-    for (int i = 0; allowed && i < acls->n; i++) {
-        const struct acl *acl = &acls->list[i];
-        bool repeats = i > 0 && acl[-1].resource == acl->resource &&
-                       acl[-1].pattern == acl->pattern &&
-                       strcmp(acl[-1].name, acl->name) == 0;
-        if (acl->resource == type && !repeats) {
-            snprintf(name, ACL_TEXT_MAX + 2, "%s%s", acl->name,
-                     acl->pattern == ACL_PREFIXED ? "*" : "");
-            allowed = access_allows(rq, op, type, wire_str_of(name));
-        }
+    ASSERT(request_is_active(rq));
+    const struct authorizer *authorizer = front_authorizer(rq->shard->broker);
+    if (authorizer == NULL || op == ACCESS_GRANTED || rq->client->internal) {
+        return false;
     }
-    return !allowed;
+    return authorizer_find_denied(authorizer, image_acls(rq->shard->image),
+                                  question_of(rq, op, type), name);
 }
 
 enum kafka_error access_every_topic(const struct request *rq, enum access op)

@@ -33,6 +33,10 @@ bool access_allows(const struct request *rq, enum access op,
 struct name_list access_roles(const struct request *rq);
 /* Whether super.users lists the user, or a role that names that user. */
 bool access_is_super_user(const struct broker_shard *s, struct wire_str user);
+/* Those of a client's groups that a role names. */
+struct name_list access_named_groups(const struct broker_shard *s,
+                                     struct name_list groups,
+                                     struct arena *arena);
 /* Whether it may describe every name of this type, whether or not that exists.
  */
 bool access_describes_every(const struct request *rq, enum acl_resource type);

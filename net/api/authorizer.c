@@ -1,5 +1,7 @@
 #include "net/api/authorizer.h"
 
+#include <stdio.h>
+
 #include "base/mem.h"
 
 struct authorizer {
@@ -108,4 +110,27 @@ bool authorizer_allows_any(const struct authorizer *a, const struct acls *acls,
 {
     q->name = WIRE_STR("hardcode");
     return authorizer_allows(a, acls, q) || acls_allow_any(acls, q);
+}
+
+/* Tries one name for each pattern, and one that matches only the wildcard. No
+ * topic has a '*' in its name, so PREFIX* matches no longer pattern. */
+bool authorizer_find_denied(const struct authorizer *a, const struct acls *acls,
+                            struct acl_question q, char name[ACL_TEXT_MAX + 2])
+{
+    snprintf(name, ACL_TEXT_MAX + 2, "*");
+    q.name = wire_str_of(name);
+    bool allowed = authorizer_allows(a, acls, &q);
+    for (int i = 0; allowed && i < acls->n; i++) {
+        const struct acl *acl = &acls->list[i];
+        bool repeats = i > 0 && acl[-1].resource == acl->resource &&
+                       acl[-1].pattern == acl->pattern &&
+                       strcmp(acl[-1].name, acl->name) == 0;
+        if (acl->resource == q.resource && !repeats) {
+            snprintf(name, ACL_TEXT_MAX + 2, "%s%s", acl->name,
+                     acl->pattern == ACL_PREFIXED ? "*" : "");
+            q.name = wire_str_of(name);
+            allowed = authorizer_allows(a, acls, &q);
+        }
+    }
+    return !allowed;
 }

@@ -32,5 +32,11 @@ bool authorizer_allows(const struct authorizer *authorizer,
 bool authorizer_allows_any(const struct authorizer *authorizer,
                            const struct acls *acls,
                            struct acl_question *question);
+/* Whether the operation is denied on some name of the type, whether or not that
+ * exists. If so, `name` is an example. */
+bool authorizer_find_denied(const struct authorizer *authorizer,
+                            const struct acls *acls,
+                            struct acl_question question,
+                            char name[ACL_TEXT_MAX + 2]);
 
 #endif

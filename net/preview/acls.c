@@ -500,69 +500,111 @@ static const struct fate *fate_of(const struct acls_stage *s,
     return &s->fates[acls_index(&s->all, acl)];
 }
 
-static const struct fate *fate_of_member(const struct acls_stage *s,
-                                         const char *role, struct wire_str user,
-                                         struct arena *arena)
+int preview_new_groups(struct preview *p, struct wire_str **out)
 {
-    const struct acl acl = role_membership(
-        role, arena_printf(arena, PRINCIPAL_USER "%.*s", (int)user.n, user.p),
-        arena);
-    return fate_of(s, &acl);
+    int n = 0;
+    *out = arena_array(&p->query_arena, (size_t)p->in->n_changes, sizeof **out);
+    for (int i = 0; i < p->in->n_changes; i++) {
+        const struct preview_change *c = &p->changes[i];
+        const char *group =
+            c->operation == PREVIEW_ADD_ACL && c->is_new
+                ? principal_name(
+                      preview_text(&p->query_arena, c->in->acl->principal),
+                      PRINCIPAL_GROUP)
+                : NULL;
+        if (group != NULL) {
+            (*out)[n++] = wire_str_of(group);
+        }
+    }
+    return n;
 }
 
-/* The change that makes an ACL begin, or else cease, to apply to the user. */
+static const struct preview_change *change_of_acl(const struct acls_stage *s,
+                                                  const struct acl *acl,
+                                                  bool adds)
+{
+    if (!acls_have(&s->all, acl)) {
+        return NULL;
+    }
+    return adds ? fate_of(s, acl)->added_by : fate_of(s, acl)->removed_by;
+}
+
+/* A client with its groups, and the memory for one question about it. */
+struct caller {
+    struct wire_str user;
+    struct name_list groups;
+    struct arena arena;
+};
+
+/* The change that adds, or else removes, one of the caller's memberships. */
+static const struct preview_change *change_of_member(const struct acls_stage *s,
+                                                     const char *role,
+                                                     struct caller *c,
+                                                     bool adds)
+{
+    const char *member = arena_printf(&c->arena, PRINCIPAL_USER "%.*s",
+                                      (int)c->user.n, c->user.p);
+    for (const char *g = NULL;;) {
+        const struct acl acl = role_membership(role, member, &c->arena);
+        const struct preview_change *change = change_of_acl(s, &acl, adds);
+        g = name_list_next(c->groups, g);
+        if (change != NULL || g == NULL) {
+            return change;
+        }
+        member = arena_printf(&c->arena, PRINCIPAL_GROUP "%s", g);
+    }
+}
+
+/* The change that makes an ACL begin, or else cease, to apply to the caller. */
 static const struct preview_change *change_of(const struct acls_stage *s,
                                               const struct acl *acl,
-                                              struct wire_str user, bool begins,
-                                              struct arena *arena)
+                                              struct caller *c, bool begins)
 {
     const char *role = principal_name(acl->principal, PRINCIPAL_ROLE);
-    const struct fate *fate = fate_of(s, acl);
-    if (role != NULL && (begins ? fate->added_by : fate->removed_by) == NULL) {
-        fate = fate_of_member(s, role, user, arena);
-    }
-    return begins ? fate->added_by : fate->removed_by;
+    const struct preview_change *change = change_of_acl(s, acl, begins);
+    return change == NULL && role != NULL ? change_of_member(s, role, c, begins)
+                                          : change;
 }
 
 static const struct preview_change *find_revoking(const struct acls_stage *s,
                                                   struct acl_question q,
                                                   bool is_super,
-                                                  struct arena *arena)
+                                                  struct caller *c)
 {
-    const struct name_list none = {0};
     q.allow_without = s->open;
-    q.roles = roles_resolve(&s->remaining, q.user, none, arena);
+    q.roles = roles_resolve(&s->remaining, q.user, c->groups, &c->arena);
     struct acl_decision after = acls_decide(&s->remaining, &q);
     if (after.allowed ||
         (s->super_users != NULL &&
          authorizer_is_super(s->super_users, q.user, q.roles))) {
         return NULL;
     }
-    q.roles = roles_resolve(&s->before, q.user, none, arena);
+    q.roles = roles_resolve(&s->before, q.user, c->groups, &c->arena);
     for (const char *r = NULL; (r = name_list_next(q.roles, r)) != NULL;) {
         if (is_super_role(s, r)) {
-            return fate_of_member(s, r, q.user, arena)->removed_by;
+            return change_of_member(s, r, c, false);
         }
     }
     struct acl_decision before = acls_decide(&s->before, &q);
     if (is_super || !before.allowed) {
         return NULL;
     }
-    return after.by != NULL    ? change_of(s, after.by, q.user, true, arena)
-           : before.by != NULL ? change_of(s, before.by, q.user, false, arena)
+    return after.by != NULL    ? change_of(s, after.by, c, true)
+           : before.by != NULL ? change_of(s, before.by, c, false)
                                : NULL;
 }
 
 const struct preview_change *preview_revoking_change(
-    const struct preview *p, struct acl_question question, bool is_super)
+    const struct preview *p, struct acl_question question,
+    struct name_list groups, bool is_super)
 {
     if (p->acls == NULL || !p->acls->listed) {
         return NULL;
     }
-    struct arena arena = {0};
+    struct caller caller = {question.user, groups, {0}};
     const struct preview_change *c =
-        find_revoking(p->acls, question, is_super, &arena);
-    arena_free(&arena);
+        find_revoking(p->acls, question, is_super, &caller);
+    arena_free(&caller.arena);
     return c;
 }
 

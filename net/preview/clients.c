@@ -57,8 +57,13 @@ static void assess(struct preview *p,
         .operation = wire_str_is(row->role, "writes") ? ACL_WRITE : ACL_READ,
         .resource = ACL_TOPIC,
         .name = row->topic};
-    const struct preview_change *revoking =
-        preview_revoking_change(p, question, row->super_user);
+    struct buffer groups = {0};
+    for (int i = 0; i < row->n_groups; i++) {
+        name_list_append(&groups, preview_text(&arena, row->groups[i]));
+    }
+    const struct preview_change *revoking = preview_revoking_change(
+        p, question, name_list_of(&groups), row->super_user);
+    buffer_free(&groups);
     arena_free(&arena);
     if (!deletes_by_name(p)) {
         if (revoking != NULL) {
@@ -93,6 +98,31 @@ static void assess_next(struct preview *p)
     }
 }
 
+static void add_gap(struct preview *p, const char *sentence)
+{
+    const char *gap = preview_text(p->results, p->out->clients_gap);
+    p->out->clients_gap = wire_str_of(arena_printf(
+        p->results, "%s%s%s", gap, gap[0] != '\0' ? " " : "", sentence));
+}
+
+static bool knows_all_groups(const struct describe_topic_usage_response *r)
+{
+    bool knows = true;
+    for (int i = 0; knows && i < r->n_clients; i++) {
+        knows = r->clients[i].groups_are_known;
+    }
+    return knows;
+}
+
+static bool hides_topics(const struct describe_topic_usage_response *r)
+{
+    bool hides = r->hides_topics;
+    for (int i = 0; !hides && i < r->n_topics; i++) {
+        hides = r->topics[i].error_code == KAFKA_TOPIC_AUTHORIZATION_FAILED;
+    }
+    return hides;
+}
+
 static void read_clients(struct preview *p)
 {
     const struct describe_topic_usage_response *r = p->response;
@@ -113,13 +143,13 @@ static void read_clients(struct preview *p)
             r->clients_coverage.complete_ms > 0 ? " within the last hour"
                                                 : ""));
     }
-    if (preview_has_group_members(p)) {
-        const char *gap = preview_text(p->results, p->out->clients_gap);
-        p->out->clients_gap = wire_str_of(arena_printf(
-            p->results,
-            "%s%sThe groups in clients' tokens are not recorded, so roles "
-            "that clients have through a group were not considered.",
-            gap, gap[0] != '\0' ? " " : ""));
+    if (hides_topics(r)) {
+        add_gap(p, "The clients of some topics are hidden from this user.");
+    }
+    if (preview_has_group_members(p) && !knows_all_groups(r)) {
+        add_gap(p,
+                "The groups of some clients are unknown, so the roles that "
+                "they have through a group were not considered.");
     }
     p->next = assess_next;
 }
@@ -139,7 +169,11 @@ void preview_check_clients(struct preview *p)
         .n_topics = any_topic ? -1 : 0,
         .include_clients = true,
         .user = WIRE_NULL_STR,
-        .max_idle_ms = RECENT_MS};
+        .max_idle_ms = RECENT_MS,
+        .include_groups = preview_has_group_members(p)};
+    if (in.include_groups) {
+        in.n_more_groups = preview_new_groups(p, &in.more_groups);
+    }
     in.topics = arena_array(&p->query_arena, (size_t)p->in->n_changes,
                             sizeof *in.topics);
     for (int i = 0; !any_topic && i < p->in->n_changes; i++) {

@@ -77,6 +77,31 @@ static struct merged_client *place_of(
     return own;
 }
 
+/* The most recent part of a row has the current groups. */
+static void take_groups(struct client_merge *merge,
+                        struct describe_topic_usage_response_client *sum,
+                        const struct describe_topic_usage_response_client *row)
+{
+    size_t size = (size_t)MAX(0, row->n_groups) * sizeof *row->groups;
+    for (int i = 0; i < row->n_groups; i++) {
+        size += (size_t)MAX(0, row->groups[i].n);
+    }
+    sum->n_groups = 0;
+    sum->groups_are_known = row->groups_are_known &&
+                            merge->group_bytes + size <= LIMIT_MERGED_GROUPS;
+    if (!sum->groups_are_known || size == 0) {
+        return;
+    }
+    merge->group_bytes += size;
+    sum->groups =
+        arena_array(merge->arena, (size_t)row->n_groups, sizeof *sum->groups);
+    for (; sum->n_groups < row->n_groups; sum->n_groups++) {
+        const struct wire_str name = row->groups[sum->n_groups];
+        sum->groups[sum->n_groups] = wire_str_of(
+            arena_printf(merge->arena, "%.*s", (int)MAX(0, name.n), name.p));
+    }
+}
+
 void client_merge_add(struct client_merge *merge,
                       const struct describe_topic_usage_response_client *row)
 {
@@ -90,6 +115,9 @@ void client_merge_add(struct client_merge *merge,
         sum->flags = row->flags;
     } else if (row->idle_ms - CLIENT_FLAGS_VALID_MS <= sum->idle_ms) {
         sum->flags |= row->flags;
+    }
+    if (!to->listed || row->idle_ms < sum->idle_ms) {
+        take_groups(merge, sum, row);
     }
     sum->idle_ms = to->listed ? MIN(sum->idle_ms, row->idle_ms) : row->idle_ms;
     sum->super_user = row->super_user;

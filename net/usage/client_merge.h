@@ -11,6 +11,8 @@
 
 #define LIMIT_MERGED_PER_USER 1000
 #define LIMIT_MERGED_ROWS 20000
+/* Beyond this many bytes of groups, those of further rows are unknown. */
+#define LIMIT_MERGED_GROUPS ((size_t)2 << 20)
 
 /* Zero it, and set `arena`. */
 struct client_merge {
@@ -19,6 +21,7 @@ struct client_merge {
     /* Private. */
     struct merged_client *rows;
     int n_listed;
+    size_t group_bytes;
 };
 
 /* Copies the row, without its notes. */

@@ -8,9 +8,12 @@
 #include "base/limits.h"
 #include "base/log/log.h"
 #include "broker/peers/peer_history.h"
+#include "metadata/controller/use_records.h"
 #include "metadata/image/topic_history.h"
+#include "metadata/image/topic_uses.h"
 #include "net/front.h"
 #include "net/usage/topic_clients.h"
+#include "net/usage/use_reports.h"
 
 #define FILE_NAME "last-use"
 #define FILE_VERSION 1
@@ -19,21 +22,27 @@
 #define DOWNTIME_MAX_MS 3600000
 #define AGE_MAX_MS ((int64_t)1 << 50)
 #define TICK_MS 1000
+#define MAINTAIN_MS 30000
+#define BROKERS_CHANGED "saw a broker join, leave or change its disk"
 
 struct last_use {
     struct broker_shard *shard;
     struct env_timer timer;
     log_index synced; /* the image that the table reflects */
+    struct use_reports *reports;
 
     /* Only on shard 0. */
-    int64_t started_ms;
+    int64_t started_ms, maintained_ms;
     bool has_brokers;
     uint32_t brokers;   /* a checksum of their ids and directories */
     int64_t changed_ms; /* when they last changed, or USAGE_NEVER */
+    /* The table's last uses are complete since then, or USAGE_NEVER. */
+    int64_t since_ms;
+    const char *since_event;
+    bool has_filled_start; /* fill_gap has replaced the earlier runs' uses */
     /* From the file, if `has_saved`. */
     bool has_saved;
     uint64_t saved_run;
-    int64_t saved_since_ms;
 };
 
 static int64_t now_of(const struct broker_shard *s)
@@ -41,26 +50,55 @@ static int64_t now_of(const struct broker_shard *s)
     return (int64_t)env_now_ms(s->env);
 }
 
-/* Brokers write these topics without a Produce request. */
-static bool is_written_by_brokers(const struct image_topic *topic)
-{
-    const char *dead_letters =
-        image_topic_config(topic, "errors.deadletterqueue.group.enable");
-    return topic->internal || mirror_is_read_only(topic->mirror.state) ||
-           (dead_letters != NULL && strcmp(dead_letters, "false") != 0);
-}
-
 /* Changes with an undeletion, a rename, and the end of a mirror or restore. */
 static int64_t stamp_of(const struct image_topic *topic)
 {
     int64_t ms = topic->history != NULL ? topic->history->changed_ms : 0;
-    return 2 * ms + is_written_by_brokers(topic);
+    return 2 * ms + topic_is_written_by_brokers(topic);
 }
 
 /* ---- following the metadata ---------------------------------------------- */
 static bool has_whole_image(const struct broker_shard *s)
 {
     return s->caught_up && !image_is_loading(s->image);
+}
+
+/* Some uses are missing, so each topic counts as used as late as the metadata
+ * allows. Without that knowledge, the gap stays, and `event` is its reason. */
+static void fill_gap(struct last_use *l, const char *event)
+{
+    const struct broker_shard *s = l->shard;
+    const struct topic_uses uses = image_topic_uses(s->image);
+    const struct expiry_time now = env_expiry_time(s->env);
+    const bool is_known = !topic_uses_have_gap(uses, env_wall_ms(s->env));
+    const int64_t since_ms =
+        now_of(s) - (is_known ? MAX(0, expiry_age_ms(now, uses.since_ms)) : 0);
+    if (since_ms > l->since_ms) {
+        l->since_ms = since_ms;
+        l->since_event = is_known ? "began its records" : event;
+    }
+    const struct image_topic *const *topics = NULL;
+    int n = is_known ? image_topics(s->image, &topics) : 0;
+    for (int i = 0; i < n; i++) {
+        struct topic_use *use =
+            topic_clients_topic(s->clients->topic_clients, &topics[i]->id);
+        int64_t used_ms = now_of(s) - topic_unused_ms(topics[i], now);
+        use->used_ms = MAX(use->used_ms, used_ms);
+        use->stamp = use->stamp < 0 ? stamp_of(topics[i]) : use->stamp;
+    }
+}
+
+static bool continues_saved_run(const struct last_use *l)
+{
+    const struct history *h = peer_history_current(l->shard->broker);
+    return l->has_saved && h != NULL && h->n_runs >= 2 &&
+           h->runs[h->n_runs - 2].id == l->saved_run;
+}
+
+/* Checked on every query, because peers report a restored directory later. */
+static bool lacks_earlier_runs(const struct last_use *l)
+{
+    return !l->has_filled_start && !continues_saved_run(l);
 }
 
 static void sync_brokers(struct last_use *l)
@@ -74,10 +112,15 @@ static void sync_brokers(struct last_use *l)
         sum = crc32c(crc32c(sum, node, sizeof node), brokers[i]->directory.b,
                      sizeof brokers[i]->directory.b);
     }
+    if (lacks_earlier_runs(l)) {
+        l->has_filled_start = true;
+        fill_gap(l, "started without its earlier records");
+    }
     if (!l->has_brokers) {
         l->started_ms = now_of(l->shard);
     } else if (sum != l->brokers) {
         l->changed_ms = now_of(l->shard);
+        fill_gap(l, BROKERS_CHANGED);
     }
     l->has_brokers = true;
     l->brokers = sum;
@@ -107,7 +150,16 @@ static void tick(struct env_timer *timer)
     struct last_use *l = timer->arg;
     const struct broker_shard *s = l->shard;
     env_timer_start(timer, TICK_MS);
-    if (!has_whole_image(s) || l->synced.v == image_version(s->image).v) {
+    if (!has_whole_image(s)) {
+        return;
+    }
+    const bool has_changed = l->synced.v != image_version(s->image).v;
+    if (s->index == 0 &&
+        (has_changed || now_of(s) - l->maintained_ms >= MAINTAIN_MS)) {
+        l->maintained_ms = now_of(s);
+        use_records_maintain(broker_metadata(s->broker));
+    }
+    if (!has_changed) {
         return;
     }
     l->synced = image_version(s->image);
@@ -134,37 +186,22 @@ int64_t last_use_idle_ms(const struct broker_shard *s, const struct uuid *id)
     if (s->index == 0) {
         const struct image_topic *topic = image_topic_by_id(s->image, id);
         if (topic == NULL || use == NULL || use->stamp != stamp_of(topic) ||
-            is_written_by_brokers(topic)) {
+            topic_is_written_by_brokers(topic)) {
             return 0;
         }
     }
     return idle_of(s, use);
 }
 
-/* Checked on every call, because peers report a restored directory later. */
-static bool continues_saved_run(const struct last_use *l)
-{
-    const struct history *h = peer_history_current(l->shard->broker);
-    return l->has_saved && h != NULL && h->n_runs >= 2 &&
-           h->runs[h->n_runs - 2].id == l->saved_run;
-}
-
 static struct usage_coverage coverage_since(const struct last_use *l,
                                             int64_t since_ms, const char *event)
 {
-    if (l->changed_ms > since_ms) {
-        since_ms = l->changed_ms;
-        event = "saw a broker join, leave or change its disk";
-    }
     return (struct usage_coverage){MAX(1, now_of(l->shard) - since_ms), event};
 }
 
 static struct usage_coverage topics_coverage(const struct last_use *l)
 {
-    return continues_saved_run(l)
-               ? coverage_since(l, l->saved_since_ms, "began its records")
-               : coverage_since(l, l->started_ms,
-                                "started without its earlier records");
+    return coverage_since(l, l->since_ms, l->since_event);
 }
 
 void last_use_coverage(struct broker_shard *first,
@@ -179,7 +216,9 @@ void last_use_coverage(struct broker_shard *first,
     }
     sync_brokers(l);
     *topics = topics_coverage(l);
-    *clients = coverage_since(l, l->started_ms, "started");
+    *clients = l->changed_ms > l->started_ms
+                   ? coverage_since(l, l->changed_ms, BROKERS_CHANGED)
+                   : coverage_since(l, l->started_ms, "started");
 }
 
 /* ---- the file ------------------------------------------------------------ */
@@ -218,7 +257,8 @@ static void decode(struct last_use *l, const uint8_t *bytes, size_t size)
     }
     l->has_saved = l->has_brokers = true;
     l->saved_run = run;
-    l->saved_since_ms = since_ms;
+    l->since_ms = since_ms;
+    l->since_event = "began its records";
     l->brokers = brokers;
     for (uint32_t i = 0; i < n; i++) {
         const struct uuid id = codec_get_uuid(&r);
@@ -270,7 +310,7 @@ void last_use_save(struct broker *b)
     /* The history is opened after all shards. */
     const struct history *h = peer_history_current(b);
     const struct broker_shard *first = broker_shard(b, 0);
-    if (h == NULL || !first->clients->last_use->has_brokers) {
+    if (h == NULL || lacks_earlier_runs(first->clients->last_use)) {
         return;
     }
     const struct last_use *l = first->clients->last_use;
@@ -306,7 +346,8 @@ struct last_use *last_use_open(struct broker_shard *s)
     struct last_use *l = mem_zalloc(sizeof *l);
     l->shard = s;
     l->started_ms = now_of(s);
-    l->changed_ms = USAGE_NEVER;
+    l->changed_ms = l->since_ms = USAGE_NEVER;
+    l->reports = use_reports_new(s);
     if (s->index == 0) {
         load(l);
     }
@@ -318,10 +359,12 @@ struct last_use *last_use_open(struct broker_shard *s)
 void last_use_stop(struct last_use *l)
 {
     env_timer_stop(&l->timer);
+    use_reports_stop(l->reports);
 }
 
 void last_use_free(struct last_use *l)
 {
     last_use_stop(l);
+    use_reports_free(l->reports);
     mem_free(l);
 }

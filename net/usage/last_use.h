@@ -13,6 +13,9 @@
  * restored. A change in the set of brokers is a gap too: a removed broker takes
  * its knowledge with it. The creation or undeletion of a topic counts as a use.
  *
+ * A gap is filled from the coarser bounds in the metadata
+ * (metadata/image/topic_uses.h), if the feature level has them.
+ *
  * The file is big-endian:
  *   u32 version, u64 run id, i64 machine time, u32 checksum of the brokers,
  *   i64 complete_ms, u32 count, count x (uuid, i64 stamp, i64 idle_ms),

@@ -33,6 +33,7 @@ static inline struct topic_clients *request_topic_clients(
     topic_clients_select(
         table, rq->client->connection, request_usage_client(rq),
         wire_str_of(rq->client->library), (int64_t)env_now_ms(rq->env));
+    topic_clients_set_groups(table, rq->client->groups);
     return table;
 }
 

@@ -28,6 +28,8 @@ struct topic {
 struct user {
     struct row *named, *folded; /* the least recently active first */
     unsigned n_rows, n_clients;
+    char *groups; /* a name list; NULL if none is recorded */
+    size_t groups_size;
     UT_hash_handle hh;
     char name[];
 };
@@ -35,7 +37,7 @@ struct user {
 struct client {
     struct user *user;
     unsigned refs; /* its rows, and the table's pointers to it */
-    bool folded;
+    bool folded, has_groups;
     UT_hash_handle hh;
     uint8_t key[];
 };
@@ -64,6 +66,7 @@ struct topic_clients {
     struct client *clients;
     struct row *rows;
     size_t bytes;                    /* of users, clients and rows */
+    size_t group_bytes;              /* of `bytes` */
     struct client *recent[N_RECENT]; /* by connection */
     struct client *selected;         /* one of `recent` */
     struct client *selected_folded;  /* of the same user; NULL until needed */
@@ -73,6 +76,8 @@ struct topic_clients {
     int64_t now_ms, dropped_ms;
     struct user *largest; /* NULL: it must be searched for */
     unsigned evictions_left;
+    void (*on_due)(void *arg, const struct uuid *topic); /* may be NULL */
+    void *on_due_arg;
 };
 
 const char *client_role_name(enum client_role role)
@@ -100,7 +105,7 @@ struct topic_use *topic_clients_topic(struct topic_clients *table,
     HASH_FIND(hh, table->topics, id, sizeof *id, topic);
     if (topic == NULL) {
         topic = mem_zalloc(sizeof *topic);
-        topic->use = (struct topic_use){*id, USAGE_NEVER, -1};
+        topic->use = (struct topic_use){*id, USAGE_NEVER, -1, USAGE_NEVER};
         HASH_ADD(hh, table->topics, use.id, sizeof *id, topic);
     }
     return &topic->use;
@@ -113,6 +118,23 @@ void topic_clients_each_topic(const struct topic_clients *table,
 {
     for (const struct topic *t = table->topics; t != NULL; t = t->hh.next) {
         each(arg, &t->use);
+    }
+}
+
+void topic_clients_on_due(struct topic_clients *table,
+                          void (*on_due)(void *arg, const struct uuid *topic),
+                          void *arg)
+{
+    table->on_due = on_due;
+    table->on_due_arg = arg;
+}
+
+static void note_use(const struct topic_clients *table, struct topic_use *use)
+{
+    use->used_ms = table->now_ms;
+    if (use->used_ms >= use->due_ms && table->on_due != NULL) {
+        use->due_ms = INT64_MAX;
+        table->on_due(table->on_due_arg, &use->id);
     }
 }
 
@@ -184,7 +206,17 @@ static struct client *hold_folded(struct topic_clients *table,
     struct client *client =
         hold_client(table, key, make_key(key, names, WIRE_NULL_STR));
     client->folded = true;
+    client->has_groups |= of->has_groups;
     return client;
+}
+
+static void forget_groups(struct topic_clients *table, struct user *user)
+{
+    table->bytes -= user->groups_size;
+    table->group_bytes -= user->groups_size;
+    mem_free(user->groups);
+    user->groups = NULL;
+    user->groups_size = 0;
 }
 
 /* Accepts NULL. */
@@ -202,6 +234,7 @@ static void release_client(struct topic_clients *table, struct client *client)
         table->largest = table->largest == user ? NULL : table->largest;
         table->bytes -= sizeof *user + user->hh.keylen;
         HASH_DEL(table->users, user);
+        forget_groups(table, user);
         mem_free(user);
     }
 }
@@ -233,6 +266,29 @@ void topic_clients_select(struct topic_clients *table, uint64_t connection,
     }
     table->selected = *recent;
     table->now_ms = now_ms;
+}
+
+static struct name_list groups_of(const struct user *user)
+{
+    return (struct name_list){user->groups, user->groups_size};
+}
+
+void topic_clients_set_groups(struct topic_clients *table,
+                              struct name_list groups)
+{
+    struct user *user = table->selected->user;
+    table->selected->has_groups = groups.size > 0;
+    if (groups.size == 0 || name_list_equal(groups, groups_of(user))) {
+        return;
+    }
+    forget_groups(table, user);
+    if (groups.size <= LIMIT_USER_GROUPS_BYTES &&
+        table->group_bytes + groups.size <= LIMIT_GROUPS_BYTES) {
+        table->group_bytes += groups.size;
+        user->groups = memcpy(mem_alloc(groups.size), groups.p, groups.size);
+        user->groups_size = groups.size;
+        table->bytes += groups.size;
+    }
 }
 
 /* ---- rows ---------------------------------------------------------------- */
@@ -431,7 +487,7 @@ void topic_clients_add(struct topic_clients *table, const struct uuid *topic,
         add_flags(row, use.flags, table->now_ms);
     }
     if (role <= ROLE_READS) {
-        row->topic->use.used_ms = table->now_ms;
+        note_use(table, &row->topic->use);
     }
 }
 
@@ -455,6 +511,11 @@ void topic_clients_each_row(const struct topic_clients *table, int64_t now_ms,
         out.client.client_id = take_name(&at);
         out.client.host = take_name(&at);
         out.library = take_name(&at);
+        if (r->key.client->has_groups) {
+            out.groups = groups_of(r->key.client->user);
+        }
+        out.groups_are_known =
+            !r->key.client->has_groups || out.groups.size > 0;
         each(arg, &out);
     }
 }

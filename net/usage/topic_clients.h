@@ -10,11 +10,15 @@
 #ifndef NET_USAGE_TOPIC_CLIENTS_H
 #define NET_USAGE_TOPIC_CLIENTS_H
 
+#include "base/name_list.h"
 #include "base/types.h"
 #include "broker/memory.h"
 #include "net/usage/usage.h"
 
 #define LIMIT_TOPIC_CLIENTS_BYTES MEMORY_TOPIC_CLIENTS
+/* The groups of tokens may take this part of it, and those of one user this. */
+#define LIMIT_GROUPS_BYTES (LIMIT_TOPIC_CLIENTS_BYTES / 4)
+#define LIMIT_USER_GROUPS_BYTES ((size_t)32 << 10)
 /* The client id and the host of a folded row. */
 #define CLIENT_FOLDED "*"
 #define USAGE_NEVER INT64_MIN
@@ -58,6 +62,9 @@ struct client_row {
     enum client_role role;
     struct client_use total;
     int64_t bytes_per_second, idle_ms;
+    /* Those of the user's latest token, if this client had any. */
+    struct name_list groups;
+    bool groups_are_known;
 };
 
 struct topic_use {
@@ -65,16 +72,26 @@ struct topic_use {
     int64_t used_ms; /* or USAGE_NEVER */
     /* Set by last_use.c, to notice an undeletion; at first -1. */
     int64_t stamp;
+    /* A use at or after this time calls `on_due`, and sets it to INT64_MAX. */
+    int64_t due_ms;
 };
 
 struct topic_clients *topic_clients_new(void);
 void topic_clients_free(struct topic_clients *table);
+
+/* The callback must not change the table. */
+void topic_clients_on_due(struct topic_clients *table,
+                          void (*on_due)(void *arg, const struct uuid *topic),
+                          void *arg);
 
 /* Selects the client and the time of the following topic_clients_add calls.
  * `connection` only speeds up the lookup. */
 void topic_clients_select(struct topic_clients *table, uint64_t connection,
                           struct usage_client client, struct wire_str library,
                           int64_t now_ms);
+/* Sets the groups in the token of the selected client. */
+void topic_clients_set_groups(struct topic_clients *table,
+                              struct name_list groups);
 void topic_clients_add(struct topic_clients *table, const struct uuid *topic,
                        enum client_role role, struct client_use use);
 

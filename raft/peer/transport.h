@@ -192,6 +192,7 @@ enum rpc_kind {
                   * served by the shard of its partition */
     RPC_CLOCK,   /* broker: the machine's clock (clock_monitor.h) */
     RPC_DISKS,   /* metadata: free space and replica sizes (disk_report.h) */
+    RPC_TOPIC_USES, /* metadata: topics that are in use (use_records.h) */
     RPC_KIND_COUNT
 };
 #define RPC_SIZE_MAX (64u << 20)

@@ -106,6 +106,7 @@ static enum peer_lane lane_of(enum rpc_kind kind)
         case RPC_HISTORY:
         case RPC_CLOCK:
         case RPC_DISKS:
+        case RPC_TOPIC_USES:
         case RPC_KIND_COUNT:
             break;
     }

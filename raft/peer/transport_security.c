@@ -211,6 +211,7 @@ bool security_is_metadata(unsigned code, const uint8_t *body, size_t size)
         case RPC_HISTORY:
         case RPC_CLOCK:
         case RPC_DISKS:
+        case RPC_TOPIC_USES:
             return true;
         case RPC_CATCHUP:
             return names_metadata(body, size);

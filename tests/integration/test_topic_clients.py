@@ -1,4 +1,4 @@
-"""`topic clients` lists each client once, and `topic list --unused` never spans a gap."""
+"""`topic clients` lists each client once, and `topic list --unused` is never wrong."""
 
 import json
 import re
@@ -78,14 +78,21 @@ def assert_gap_since(cluster: Members, since: float) -> None:
     assert all(topic["idle_ms"] <= limit for topic in found["topics"])
 
 
+def assert_gap_is_filled(cluster: Members, since: float, used: str = "t") -> None:
+    """The topic `never` was created at least 3 s before the gap, and `used` within this hour."""
+    found = comes_to(lambda: usage(cluster), lambda r: r["topics_coverage"]["complete_ms"] > 0)
+    idle = {topic["name"]: topic["idle_ms"] for topic in found["topics"]}
+    assert idle[used] <= (time.monotonic() - since) * 1000 < idle["never"]
+
+
 def fetch(topic: str, **fields: object) -> Row:
     partition = {"partition": 0, "partition_max_bytes": 1000}
     return {"max_bytes": 1000, "topics": [{"topic": topic, "partitions": [partition]}], **fields}
 
 
-def test_unused_survives_a_restart_but_not_a_crash(build: str, port: int) -> None:
+def test_unused_survives_a_restart_and_a_crash(build: str, port: int) -> None:
     with Members(build, 1, port, ("shards=2", "broker.rack=a"), dev=False) as cluster:
-        for topic in "quiet", "busy":
+        for topic in "quiet", "busy", "never", "once":
             cluster.call(f"topic create {topic}")
         write(cluster.bootstrap, "quiet")
         for tool_id in "flotilla-link", "far":
@@ -107,9 +114,12 @@ def test_unused_survives_a_restart_but_not_a_crash(build: str, port: int) -> Non
         assert (status, "quiet" in topics) == (0, True)
         assert unused(cluster, "7d") == (PARTLY, [])
 
-        crashed = time.monotonic()
+        await_idle(cluster, "never", 4000)
+        used = time.monotonic()
+        write(cluster.bootstrap, "once")
+        cluster.call("topic create later")  # follows the use's record in the metadata log
         restart(cluster, 1, signal.SIGKILL)
-        assert_gap_since(cluster, crashed)
+        assert_gap_is_filled(cluster, used, "once")
 
 
 def test_previews_name_committers_and_keep_their_ids_on_one_line(start_cluster: Start) -> None:
@@ -129,6 +139,7 @@ def test_previews_name_committers_and_keep_their_ids_on_one_line(start_cluster: 
 def test_gaps(build: str, port: int, tmp_path: Path) -> None:
     with Members(build, 3, port, ("topic.delete.grace.ms=3600000",), dev=False) as cluster:
         cluster.wait_all()
+        cluster.call("topic create never")
         cluster.call("topic create t --replicas 3")
         write(cluster.bootstrap, "t")
         before = await_idle(cluster, "t", 3000)
@@ -155,7 +166,7 @@ def test_gaps(build: str, port: int, tmp_path: Path) -> None:
             old = (tmp_path / "old").read_bytes()
             file.write_bytes(file.read_bytes()[:-5] + b"wrong" if corrupt else old)
             start(cluster, 3)
-            assert_gap_since(cluster, since)
+            assert_gap_is_filled(cluster, since)
 
         # A copy of the whole directory, which was taken while the broker was stopped.
         await_idle(cluster, "t", 3000)
@@ -169,7 +180,7 @@ def test_gaps(build: str, port: int, tmp_path: Path) -> None:
         shutil.rmtree(file.parent)
         shutil.copytree(tmp_path / "copy", file.parent)
         start(cluster, 3)
-        assert_gap_since(cluster, since)
+        assert_gap_is_filled(cluster, since)
 
         await_idle(cluster, "t", 3000)
         cluster.call("topic delete t --yes")
@@ -179,14 +190,14 @@ def test_gaps(build: str, port: int, tmp_path: Path) -> None:
 
         since = time.monotonic()
         cluster.join(4)
-        assert_gap_since(cluster, since)
+        assert_gap_is_filled(cluster, since)
         await_idle(cluster, "t", 3000)
         cluster.end(4, signal.SIGTERM)
         del cluster.ports[4]
         since = time.monotonic()
         cluster.call("node remove 4 --yes --wait 100")
         comes_to(lambda: len(cluster.nodes()), lambda n: n == 3)
-        assert_gap_since(cluster, since)
+        assert_gap_is_filled(cluster, since)
 
 
 @pytest.mark.slow

@@ -1,6 +1,6 @@
 // The login, and the console's settings.
 
-import { request } from "./http";
+import { optional, request } from "./http";
 import { type Need, OPERATIONS, onCluster, RESOURCE_TYPES } from "./permissions";
 
 export interface Session {
@@ -47,4 +47,11 @@ export async function isAllowed({ operations, resource, name, orCluster }: Need)
   return (
     results.every(({ allowed }) => allowed) || (!!orCluster && isAllowed(onCluster(...operations)))
   );
+}
+
+/** False also if the broker cannot tell, as one of an earlier release. */
+export async function describesEvery(resource: Need["resource"]): Promise<boolean> {
+  const query = { resource_type: RESOURCE_TYPES[resource], every: 1 };
+  const result = await optional(request<{ allowed: boolean }>("GET", ["permission"], { query }));
+  return result?.allowed ?? false;
 }

@@ -3,6 +3,7 @@
 import { amount, type RequestOf } from "../api/admin";
 import { optional } from "../api/http";
 import { loadGroupLags } from "../api/legacy";
+import { describesEvery } from "../api/session";
 import { mapConcurrently, sum } from "../lib/collections";
 import { examples } from "../lib/format";
 import { useQuery } from "../lib/query";
@@ -98,6 +99,7 @@ async function loadReaders(topic: string) {
 export async function describeReaders(topic: string): Promise<string> {
   const { groups, matching, complete } = await loadReaders(topic);
   const names = examples(groups.map((group) => group.name).sort(), 10, matching);
-  if (complete) return names || "none";
-  return `${names || "unknown"} (some groups could not be checked)`;
+  if (!complete) return `${names || "unknown"} (some groups could not be checked)`;
+  if (await describesEvery("group")) return names || "none";
+  return `${names || "unknown"} (some groups are hidden from you)`;
 }

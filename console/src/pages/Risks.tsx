@@ -8,7 +8,7 @@ import { Notice } from "../ui/status";
 const CLIENTS_SHOWN = 10;
 
 function AffectedClients({ clients = [], moreClients = 0, clientsGap }: Preview) {
-  if (clients.length === 0) return null;
+  if (clients.length === 0) return clientsGap ? <Notice tone="info">{clientsGap}</Notice> : null;
   const total = clients.length + moreClients;
   return (
     <Notice tone="info" title={`This affects ${plural(total, "client")} of the last hour.`}>

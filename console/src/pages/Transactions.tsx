@@ -5,8 +5,9 @@ import { partitionName } from "../model/topics";
 import { abortTransaction, loadTransactions, type Transaction } from "../model/transactions";
 import { ChangeButton } from "../ui/ChangeButton";
 import { FormDialog } from "../ui/Dialog";
+import { NoneVisible } from "../ui/hidden";
 import { Card, Facts, Page } from "../ui/layout";
-import { Badge, Empty, Incomplete, Loaded, type Tone } from "../ui/status";
+import { Badge, Incomplete, Loaded, type Tone } from "../ui/status";
 import { actions, type Column, FilteredTable, numeric } from "../ui/Table";
 
 const TONES: Record<string, Tone> = {
@@ -88,9 +89,13 @@ export function Transactions() {
               columns={COLUMNS}
               sort="-Open for"
               empty={
-                <Empty icon="transactions" title="No transactions">
+                <NoneVisible
+                  resource="transactional id"
+                  icon="transactions"
+                  title="No transactions"
+                >
                   Producers with a <code>transactional.id</code> appear here.
-                </Empty>
+                </NoneVisible>
               }
             />
           )}

@@ -17,6 +17,7 @@
 #include "schema/apis.h"
 
 #define TIMEOUT_MAX_MS 30000
+#define LIMIT_MORE_GROUPS 100
 /* Estimated bytes of a topic, and of all clients, in the response. */
 #define TOPIC_BYTES 256
 #define CLIENTS_BYTES ((size_t)1 << 20)
@@ -24,6 +25,14 @@
 struct listed_topic {
     struct describe_topic_usage_response_topic *out;
     int n_reports; /* by other brokers */
+    UT_hash_handle hh;
+};
+
+/* The listed groups of a user, on the shard that is being visited. */
+struct listed_groups {
+    const char *all; /* the key */
+    struct wire_str *names;
+    int n;
     UT_hash_handle hh;
 };
 
@@ -41,6 +50,7 @@ struct usage_call {
     struct describe_topic_usage_response out;
     struct api_walk walk;
     int topics_max, n_named;
+    bool has_cluster_access, has_topic_access;
     char last_name[TOPIC_NAME_MAX + 1]; /* of a walk over all topics */
     struct listed_topic *listed;        /* by id */
 
@@ -49,6 +59,7 @@ struct usage_call {
     struct env_timer timer;
     struct arena arena;
     struct client_merge merge;
+    struct listed_groups *groups;
     int topic_at;
 
     struct peer *peers;
@@ -212,6 +223,46 @@ static void ask_peers(struct usage_call *call)
 }
 
 /* ---- on each shard ------------------------------------------------------- */
+static bool is_requested(const struct usage_call *call, const char *group)
+{
+    for (int i = 0; i < call->in.n_more_groups; i++) {
+        if (wire_str_is(call->in.more_groups[i], group)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static const struct listed_groups *list_groups(struct usage_call *call,
+                                               struct name_list all)
+{
+    struct listed_groups *listed = NULL;
+    HASH_FIND_PTR(call->groups, &all.p, listed);
+    if (listed != NULL) {
+        return listed;
+    }
+    struct arena arena = {0};
+    struct buffer names = {0};
+    const struct name_list named =
+        access_named_groups(call->task.to, all, &arena);
+    for (const char *g = NULL; (g = name_list_next(all, g)) != NULL;) {
+        if (name_list_has(named, g) || is_requested(call, g)) {
+            const struct wire_str name =
+                wire_str_of(arena_strdup(&call->arena, g));
+            buffer_append(&names, &name, sizeof name);
+        }
+    }
+    listed = arena_zalloc(&call->arena, sizeof *listed);
+    listed->all = all.p;
+    listed->n = (int)(names.size / sizeof *listed->names);
+    listed->names =
+        listed->n > 0 ? arena_copy(&call->arena, names.data, names.size) : NULL;
+    HASH_ADD_PTR(call->groups, all, listed);
+    buffer_free(&names);
+    arena_free(&arena);
+    return listed;
+}
+
 static void add_row(void *arg, const struct client_row *row)
 {
     struct usage_call *call = arg;
@@ -222,7 +273,7 @@ static void add_row(void *arg, const struct client_row *row)
         (call->in.max_idle_ms > 0 && row->idle_ms > call->in.max_idle_ms)) {
         return;
     }
-    const struct describe_topic_usage_response_client out = {
+    struct describe_topic_usage_response_client out = {
         .topic = topic->out->name,
         .role = wire_str_of(client_role_name(row->role)),
         .user = row->client.user,
@@ -235,6 +286,12 @@ static void add_row(void *arg, const struct client_row *row)
         .bytes_per_second = row->bytes_per_second,
         .idle_ms = row->idle_ms,
         .flags = row->total.flags};
+    if (call->in.include_groups && row->groups_are_known) {
+        const struct listed_groups *groups = list_groups(call, row->groups);
+        out.groups_are_known = true;
+        out.groups = groups->names;
+        out.n_groups = groups->n;
+    }
     client_merge_add(&call->merge, &out);
 }
 
@@ -244,6 +301,7 @@ static void add_clients(struct usage_call *call, const struct broker_shard *s)
     int64_t now_ms = (int64_t)env_now_ms(s->env);
     int64_t dropped_ms = topic_clients_dropped_ms(table);
     topic_clients_each_row(table, now_ms, add_row, call);
+    HASH_CLEAR(hh, call->groups);
     if (dropped_ms != USAGE_NEVER) {
         limit_by_event(
             call, &call->out.clients_coverage, broker_node(s->broker),
@@ -316,6 +374,14 @@ static void list_topic(struct usage_call *call, struct wire_str name,
     const struct image_topic *topic = NULL;
     enum kafka_error error =
         access_topic(call->rq, ACCESS_DESCRIBE, name, NULL, &topic);
+    if (call->has_cluster_access ||
+        (error != KAFKA_TOPIC_AUTHORIZATION_FAILED &&
+         access_allows(call->rq, ACCESS_DESCRIBE_CONFIGS, ACL_TOPIC, name))) {
+        call->has_topic_access = true;
+    } else {
+        topic = NULL;
+        error = KAFKA_TOPIC_AUTHORIZATION_FAILED;
+    }
     if (topic != NULL ? find_listed(call, &topic->id) != NULL : !is_named) {
         return;
     }
@@ -375,12 +441,46 @@ static int list_next_topic(struct api_walk *walk)
     return 1;
 }
 
+static enum kafka_error check_cluster(struct usage_call *call)
+{
+    enum kafka_error error = access_cluster(call->rq, ACCESS_DESCRIBE);
+    return error == KAFKA_NONE && call->in.include_clients
+               ? access_cluster(call->rq, ACCESS_DESCRIBE_CONFIGS)
+               : error;
+}
+
+static bool may(const struct request *rq, enum access op)
+{
+    return access_allows(rq, op, ACL_CLUSTER, WIRE_STR(ACL_CLUSTER_NAME));
+}
+
+static void deny(struct usage_call *call)
+{
+    call->out.n_topics = 0;
+    call->out.hides_topics = false;
+    call->out.error_code = KAFKA_CLUSTER_AUTHORIZATION_FAILED;
+    call->out.error_message = wire_str_of(
+        call->in.include_clients
+            ? "Listing clients requires Describe and DescribeConfigs on the "
+              "topic or on the cluster."
+            : "Topic usage requires Describe on the cluster, or Describe and "
+              "DescribeConfigs on the topic.");
+    request_respond(call->rq, &describe_topic_usage_response_message,
+                    &call->out);
+}
+
 static void topics_listed(struct api_walk *walk)
 {
     struct usage_call *call = walk->rq->handler_data;
     if (request_is_outgrown(walk->rq)) {
         HASH_CLEAR(hh, call->listed);
         request_close_outgrown(walk->rq);
+        return;
+    }
+    /* The check is repeated, because only this one reports a denial. */
+    if (!call->has_cluster_access && !call->has_topic_access &&
+        check_cluster(call) != KAFKA_NONE) {
+        deny(call);
         return;
     }
     call->out.topics_coverage.complete_ms = INT64_MAX;
@@ -397,18 +497,14 @@ void api_describe_topic_usage(struct request *rq)
     }
     describe_topic_usage_response_init(&call->out);
     call->out.error_message = WIRE_NULL_STR;
-    if (access_cluster(rq, ACCESS_DESCRIBE) != KAFKA_NONE ||
-        (call->in.include_clients &&
-         access_cluster(rq, ACCESS_DESCRIBE_CONFIGS) != KAFKA_NONE)) {
-        call->out.error_code = KAFKA_CLUSTER_AUTHORIZATION_FAILED;
-        call->out.error_message = wire_str_of(
-            call->in.include_clients
-                ? "Listing clients requires Describe and DescribeConfigs on "
-                  "the cluster."
-                : "Topic usage requires Describe on the cluster.");
-        request_respond(rq, &describe_topic_usage_response_message, &call->out);
-        return;
-    }
+    call->has_cluster_access =
+        may(rq, ACCESS_DESCRIBE) &&
+        (!call->in.include_clients || may(rq, ACCESS_DESCRIBE_CONFIGS));
+    call->in.include_groups &=
+        may(rq, ACCESS_DESCRIBE) && call->in.n_more_groups <= LIMIT_MORE_GROUPS;
+    call->out.hides_topics =
+        call->in.n_topics < 0 &&
+        (!call->has_cluster_access || !access_describes_every(rq, ACL_TOPIC));
     call->rq = rq;
     call->merge.arena = &call->arena;
     call->topics_max = call->in.n_topics >= 0

@@ -94,6 +94,7 @@ def test_a_limited_user_sees_no_other_topic(cluster: ConsoleCluster) -> None:
         return cluster.http(f"/v1/topics/{topic}/clients", user=user)
 
     assert affected(get("tc.a", "tc-viewer").body) == {HOSTILE, "script"}
+    assert affected(get("tc.b", "tc-shop").body) == {"second"}  # it has all permissions there
     assert (get("tc.b", "tc-viewer").status, get("tc.a", "tc-shop").status) == (403, 403)
     every = cluster.http("/v1/admin/describe_topic_usage", {"include_clients": True}, "tc-viewer")
     assert {row["topic"] for row in every.body["clients"]} == {"tc.a"}
@@ -104,7 +105,9 @@ def test_a_limited_user_sees_no_other_topic(cluster: ConsoleCluster) -> None:
     assert affected(cluster.http("/v1/admin/preview_changes", deletion, "tc-viewer").body) == {
         HOSTILE
     }
-    assert not affected(cluster.http("/v1/admin/preview_changes", deletion, "tc-shop").body)
+    preview = cluster.http("/v1/admin/preview_changes", deletion, "tc-shop").body
+    assert affected(preview) == {"second"}
+    assert "hidden from this user" in preview["clients_gap"]
 
 
 @pytest.mark.parametrize(
@@ -134,3 +137,15 @@ def test_the_console_shows_names_as_text(console: Console) -> None:
     console.click("Delete topic")
     expect(console.dialog).to_contain_text("This affects 1 client of the last hour.")
     expect(console.page.locator("img[src=x]")).to_have_count(0)
+
+
+def test_an_owner_sees_its_clients_and_that_groups_are_hidden(visitor: Console) -> None:
+    console = visitor
+    console.log_in("tc-shop")
+    console.open("topics/tc.b/clients")
+    console.shows("second")
+    console.click("Delete topic")
+    expect(console.dialog).to_contain_text("unknown (some groups are hidden from you)")
+    expect(console.dialog).to_contain_text("This affects 1 client of the last hour.")
+    console.open("topics/tc.b/groups")
+    console.shows("No groups that you may see")

@@ -3,12 +3,14 @@
 import base64
 import json
 import os
+import re
 import signal
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 import confluent_kafka as ck
 import pytest
+from command_line import tool
 from gateway_wire import Client, create, fetched
 from harness import ROOT, comes_to
 from jvm import java, run_java
@@ -138,6 +140,24 @@ def test_membership_changes_act_on_open_connections(cluster, principal):
     assert all(client.writes("billing.cards") for client in clients)
     cluster.remove_member("billing", principal)
     assert not any(client.writes("billing.cards") for client in clients)
+
+
+def test_previews_name_the_clients_of_a_group(cluster):
+    def affected(line):
+        done = tool(cluster, f"{line} --dry-run --wait 100")
+        assert done.returncode == 0, done.stderr
+        assert "groups of some clients" not in done.stderr
+        return set(re.findall(r"Affected client: .* of user (pre-\w+)", done.stderr))
+
+    cluster.create_acls(member("billing", "Group:pre"), member("billing", "Group:also"))
+    assert cluster.direct(cluster.token("pre-one", "pre", "new")).writes("billing.cards")
+    assert cluster.through_gateway(cluster.token("pre-two", "pre", "also")).writes("billing.cards")
+
+    assert affected("role remove billing Group:pre") == {"pre-one"}
+    assert affected("role remove billing Group:also") == set()
+    assert affected("role add contractors Group:new") == {"pre-one"}
+    for line in "role delete billing", "acl deny Role:billing write topic:billing.cards":
+        assert affected(line) == {"pre-one", "pre-two"}
 
 
 def test_reauthentication_replaces_the_groups_on_every_broker(cluster):

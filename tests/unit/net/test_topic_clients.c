@@ -225,6 +225,35 @@ START_TEST(test_known_problems)
 }
 END_TEST
 
+static void count_known(void *arg, const struct client_row *row)
+{
+    int *counts = arg;
+    counts[row->groups_are_known]++;
+    ck_assert(row->groups_are_known == (row->groups.size > 0));
+}
+
+START_TEST(test_groups_of_large_tokens_displace_no_client)
+{
+    static char group[8 << 10];
+    struct topic_clients *own = topic_clients_new();
+    int counts[2] = {0};
+    memset(group, 'g', sizeof group - 1);
+    for (int i = 0; i < 2000; i++) {
+        char user[16];
+        snprintf(user, sizeof user, "u%d", i);
+        const struct usage_client client = {wire_str_of(user), WIRE_STR("c"),
+                                            WIRE_STR("h")};
+        topic_clients_select(own, (uint64_t)i, client, WIRE_STR(""), i);
+        topic_clients_set_groups(own, (struct name_list){group, sizeof group});
+        topic_clients_add(own, &(struct uuid){{1}}, ROLE_READS,
+                          (struct client_use){0});
+    }
+    topic_clients_each_row(own, 2000, count_known, counts);
+    ck_assert_int_eq(counts[true], LIMIT_GROUPS_BYTES / sizeof group);
+    ck_assert_int_eq(counts[true] + counts[false], 2000);
+    topic_clients_free(own);
+}
+
 int main(void)
 {
     Suite *s = suite_create("topic_clients");
@@ -238,6 +267,7 @@ int main(void)
     tcase_add_test(
         t, test_a_safe_producer_does_not_hide_a_risky_one_of_the_same_name);
     tcase_add_test(t, test_known_problems);
+    tcase_add_test(t, test_groups_of_large_tokens_displace_no_client);
     suite_add_tcase(s, t);
     SRunner *r = srunner_create(s);
     srunner_run_all(r, CK_NORMAL);

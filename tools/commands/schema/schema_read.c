@@ -120,7 +120,8 @@ static int list(struct schema_session *s)
                                 subject)
                      : EXIT_DONE;
     if (status == EXIT_DONE) {
-        output_rows_or(s->cli, rows, columns, "No subjects.\n");
+        output_rows_or(s->cli, rows, columns,
+                       "No subjects that this user may see.\n");
     }
     json_decref(rows);
     return status;

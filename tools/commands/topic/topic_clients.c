@@ -69,6 +69,15 @@ static bool warn_of_silent_brokers(
     return r->n_silent_brokers > 0;
 }
 
+static void note_hidden_topics(const struct cli *cli,
+                               const struct describe_topic_usage_response *r)
+{
+    if (r->hides_topics) {
+        cli_fail(cli, EXIT_DONE,
+                 "Only the topics that this user may see are included.");
+    }
+}
+
 static json_t *time_ago(int64_t ms)
 {
     return output_time((int64_t)time(NULL) * 1000 - ms);
@@ -188,8 +197,8 @@ static int check_topics(const struct cli *cli, const char *failed,
         }
         if (r->topics[i].error_code != KAFKA_NONE) {
             return cli_fail(cli, EXIT_FAILED,
-                            "%s: the user needs the permission `describe` on "
-                            "topic %s (%s).",
+                            "%s: the user needs the permissions `describe` and "
+                            "`describe-configs` on topic %s (%s).",
                             failed, name,
                             kafka_error_name(r->topics[i].error_code));
         }
@@ -219,6 +228,7 @@ int topic_clients_run(struct cli *cli)
     }
     if (status == EXIT_DONE) {
         print_clients(cli, &out, &arena);
+        note_hidden_topics(cli, &out);
         if (warn_of_silent_brokers(cli, &out) ||
             out.clients_coverage.complete_ms == 0) {
             status = EXIT_PARTLY;
@@ -272,6 +282,7 @@ int topic_list_unused(const struct cli *cli)
     if (status == EXIT_DONE) {
         char age[QUANTITY_AGE_SIZE];
         print_unused(cli, &out, period_ms);
+        note_hidden_topics(cli, &out);
         if (warn_of_silent_brokers(cli, &out)) {
             status = cli_fail(cli, EXIT_PARTLY,
                               "No topic counts as unused until every broker "

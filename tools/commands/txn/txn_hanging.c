@@ -433,9 +433,12 @@ static const struct output_column aborted_columns[] = {
 static void print(const struct cli *cli, json_t *rows,
                   const struct output_column *shown)
 {
-    output_rows_or(cli, rows, shown,
-                   shown == open_columns ? "No open transactions.\n"
-                                         : "No hanging transactions.\n");
+    output_rows_or(
+        cli, rows, shown,
+        shown == open_columns
+            ? "No open transactions in the topics that this user may see.\n"
+            : "No hanging transactions in the topics that this user may "
+              "see.\n");
 }
 
 bool txn_hanging_selected(const struct cli *cli)

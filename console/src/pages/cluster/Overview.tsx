@@ -133,7 +133,9 @@ function BusiestTopics({ topics }: { topics: Topic[] }) {
                 Create topic
               </ChangeButton>
             }
-          />
+          >
+            Topics that your user may not describe are hidden.
+          </Empty>
         }
       />
     </Card>

@@ -2,8 +2,9 @@ import { count, duration, UNKNOWN, words } from "../../lib/format";
 import { type Lag, lagText, useListing, VERDICTS } from "../../model/groups";
 import { dueLag, GROUPS_PER_BROKER, type GroupLag, type Lags, useLags } from "../../model/lags";
 import type { Listing } from "../../model/members";
+import { NoneVisible } from "../../ui/hidden";
 import { Card, Name, Page } from "../../ui/layout";
-import { Badge, Empty, Incomplete, Loaded, Notice, type Tone } from "../../ui/status";
+import { Badge, Incomplete, Loaded, Notice, type Tone } from "../../ui/status";
 import { type Column, FilteredTable, numeric } from "../../ui/Table";
 
 export const VERDICT_TONES: Partial<Record<string, Tone>> = {
@@ -69,9 +70,9 @@ export const GROUP_COLUMNS: Column<Row>[] = [
 
 export function NoGroups() {
   return (
-    <Empty icon="groups" title="No groups">
+    <NoneVisible resource="group" icon="groups" title="No groups">
       A group appears when a consumer with a <code>group.id</code> subscribes or commits.
-    </Empty>
+    </NoneVisible>
   );
 }
 

@@ -12,6 +12,7 @@ import { usePreview } from "../../model/risks";
 import { partitionName } from "../../model/topics";
 import { Input, Select } from "../../ui/controls";
 import { FormDialog } from "../../ui/Dialog";
+import { useMayBeHidden } from "../../ui/hidden";
 import { Card, Facts } from "../../ui/layout";
 import { Loaded, Notice } from "../../ui/status";
 import { type Column, numeric, offsets, Table } from "../../ui/Table";
@@ -180,7 +181,9 @@ export function DeleteGroup({ group }: { group: Group }) {
       </p>
       <Facts
         facts={{
-          Topics: examples(topicsOf(group), 10) || "none",
+          Topics: useMayBeHidden("topic")
+            ? `${examples(topicsOf(group), 10) || "unknown"} (some topics are hidden from you)`
+            : examples(topicsOf(group), 10) || "none",
           Partitions: count(group.progress.length),
           "Unread records": lagText(summarize(group.progress)),
         }}

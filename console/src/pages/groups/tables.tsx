@@ -5,6 +5,7 @@ import { link } from "../../lib/router";
 import type { Group, Progress } from "../../model/groups";
 import { inputsOf, type Member, type Subtopology } from "../../model/members";
 import { partitionName } from "../../model/topics";
+import { NoneVisible } from "../../ui/hidden";
 import { Card, Name } from "../../ui/layout";
 import { Empty } from "../../ui/status";
 import { type Column, FilteredTable, numeric, offsets, Table } from "../../ui/Table";
@@ -62,9 +63,9 @@ export function ProgressTable({ group }: { group: Group }) {
         columns={group.type === "share" ? SHARE_COLUMNS : COMMIT_COLUMNS}
         sort="Partition"
         empty={
-          <Empty icon="topics" title="No partitions">
+          <NoneVisible resource="topic" icon="topics" title="No partitions">
             The group has no assignment and no offsets.
-          </Empty>
+          </NoneVisible>
         }
       />
     </Card>

@@ -12,8 +12,9 @@ import { usePreview } from "../../model/risks";
 import { ChangeButton } from "../../ui/ChangeButton";
 import { Input } from "../../ui/controls";
 import { FormDialog } from "../../ui/Dialog";
+import { NoneVisible } from "../../ui/hidden";
 import { Facts } from "../../ui/layout";
-import { Empty, Loaded } from "../../ui/status";
+import { Loaded } from "../../ui/status";
 import { actions, type Column, FilteredTable, numeric } from "../../ui/Table";
 import { Risks } from "../Risks";
 
@@ -82,9 +83,9 @@ export function DeletedTopics({ tools }: { tools: ComponentChildren }) {
           sort="Topic"
           tools={tools}
           empty={
-            <Empty icon="topics" title="No deleted topics">
+            <NoneVisible resource="topic" icon="topics" title="No deleted topics">
               A deleted topic is kept for the cluster's <code>topic.delete.grace.ms</code>, if set.
-            </Empty>
+            </NoneVisible>
           }
         />
       )}
