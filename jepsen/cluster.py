@@ -88,6 +88,7 @@ class Broker:
             "log.buffer.bytes": 32 * MIB,
             "shards": c.shards,
             **c.settings,
+            **c.settings_of(self),
         }
         if c.gateway:
             values["advertised.listeners"] = values["listeners"] + ",GATEWAY://" + GATEWAY
@@ -210,6 +211,7 @@ class Cluster:
         self.replicas = min(3, n)
         self.shards = shards
         self.settings = {}  # additional ones for all brokers
+        self.settings_of = lambda broker: {}  # and for one
         self.faketime = self.preload = None
         self.begun_ns = time.monotonic_ns()
         self.lock = threading.Lock()

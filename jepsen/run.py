@@ -24,6 +24,7 @@ ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 sys.path.insert(0, os.path.join(ROOT, "jepsen"))
 sys.path.append(os.path.join(ROOT, "tests", "harness"))
 
+import access  # noqa: E402
 import balancer  # noqa: E402
 import causes  # noqa: E402
 import freezer  # noqa: E402
@@ -65,6 +66,8 @@ def options():
                    "listener of a random broker")
     p.add_argument("--tier", action="store_true",
                    help="tier all topics to a directory, with a local retention of half a second")
+    p.add_argument("--access", action="store_true",
+                   help="also change roles, and use console sessions; not with --gateway")
     p.add_argument("--seed", type=int, default=None)
     p.add_argument("--nodes", type=int, default=3, choices=(1, 3, 5, 7))
     p.add_argument("--rate", type=int, default=500,
@@ -84,6 +87,8 @@ def options():
                    help="disable fsync and cut the power of all brokers: the "
                    "checker must detect the loss")
     o = p.parse_args()
+    if o.access and o.gateway:
+        p.error("--access and --gateway cannot be combined")
     if o.seed is None:
         o.seed = random.SystemRandom().randrange(1, 1000000)
     return o
@@ -169,7 +174,7 @@ class Run:
         os.makedirs(self.parts)
         self.rng = random.Random(o.seed)
         self.not_run = []
-        self.cluster = self.network = self.schedule = None
+        self.cluster = self.network = self.schedule = self.access = None
         self.started = []
         self.stopping = threading.Event()
         self.nemesis_log = open(os.path.join(self.parts, "nemesis.part"), "w")
@@ -190,6 +195,8 @@ class Run:
                                self.rng.choice([1, 2]), size, o.gateway, o.fs)
         if o.tier:
             tiering.create_store(self.cluster)
+        if o.access:
+            self.access = access.Access(self.cluster, random.Random(f"{o.seed} access"))
         if o.gateway:
             self.started.append(balancer.start(GATEWAY, self.cluster.gateways()))
 
@@ -270,6 +277,8 @@ class Run:
     def load(self):
         o = self.o
         self.make_steady()
+        if self.access:
+            self.access.prepare()
         self.cluster.begun_ns_load = time.monotonic_ns()
         self.clients = [Client(self, ["--wire", o.clients, "--steady-keys",
                                       o.partitions], 0),
@@ -284,6 +293,9 @@ class Run:
         if o.tier:
             watches.append(threading.Thread(target=tiering.tier_new_topics, daemon=True,
                                             args=(self.cluster, self.stopping)))
+        if self.access:
+            watches += [threading.Thread(target=f, daemon=True, args=(self.stopping,))
+                        for f in (self.access.change_members, self.access.use_sessions)]
         for w in watches:
             w.start()
         if o.control:
@@ -380,6 +392,8 @@ class Run:
                 "partitions did not respond within %d s" % ASK_S)
         if self.o.tier:
             tiering.check(self.cluster)
+        if self.access:
+            self.access.check()
         path = os.path.join(self.dir, "ends")
         with open(path, "w") as f:
             f.write(ends)

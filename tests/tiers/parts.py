@@ -215,6 +215,10 @@ PARTS = [
            f"make/deps.sh {package} && {{make}} jepsen TIME=120 PACE=fast"
            f" NEMESIS=power,power-all,replace ARGS='--fs {fs} --partitions 40'", root=True)
       for fs, package in (("xfs", "xfsprogs"), ("btrfs", "btrfs-progs"))),
+    Part("chaos-access", ALL, CLUSTER, "faults while roles change and console sessions are in use",
+         f"{{make}} jepsen TIME={CHAOS_SECONDS or 90} PACE=fast RATE=30"
+         " NEMESIS=kill,power,partition,pause,rolling,replace ARGS='--clients 1 --access'",
+         root=True),
     Part("chaos-tier", ALL, CLUSTER, "faults of brokers and the object store, with tiered topics",
          f"{{make}} jepsen TIME={CHAOS_SECONDS or 180} NEMESIS=all,store ARGS=--tier", root=True),
     Part("chaos-tier-txn", ALL, CLUSTER, "tiered topics under a transactional workload",
