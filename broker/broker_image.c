@@ -135,7 +135,8 @@ static void apply_batch(struct broker_shard *s, log_index index,
                   "a committed metadata record cannot be applied on shard %u",
                   s->index);
     }
-    if (!image_is_loading(s->image)) {
+    if (!image_is_loading(s->image) &&
+        image_content_version(s->image).v == index.v) {
         s->broker->options.front->shard_changed(s);
     }
 }

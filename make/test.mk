@@ -37,7 +37,7 @@ test-status:
 UNIT_BIN := $(patsubst %.c,$(B)/unit/%,$(notdir $(UNIT_SRC)))
 # The programs that take more than three seconds, the slowest first.
 UNIT_SLOW := $(addprefix $(B)/unit/test_, \
-  group_reads snapshot_cost overload \
+  group_reads snapshot_cost overload last_use \
   repair partition_cluster write_once tier_read transaction file_jobs share_schedule catchup \
   rest_api bootstrap_users crash_points transactions env_tls transport_tls tier_log \
   fault_loops tier_deletion metadata_cluster wal recycle link_sync regions schedule_model \

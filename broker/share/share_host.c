@@ -75,7 +75,7 @@ static void read_policy(void *shard, struct wire_str group,
                         struct share_policy *policy)
 {
     const struct broker_shard *s = shard;
-    uint64_t version = image_version(s->image).v + 1;
+    uint64_t version = image_content_version(s->image).v + 1;
     if (policy->version == version) {
         return;
     }

@@ -44,7 +44,7 @@ struct share_watch_set *share_watch_set_new(struct broker_shard *s,
     set->in_arena = in_arena;
     set->shard = s;
     set->connection = connection;
-    set->image = image_version(s->image);
+    set->image = image_content_version(s->image);
     set->n = n;
     set->watched = (void *)(set + 1);
     set->slots = (void *)(set->watched + words);
@@ -82,7 +82,7 @@ struct share_watch_set *share_watch_set_take(struct broker_shard *s,
     }
     ASSERT(set->wake == NULL && !set->in_arena);
     HASH_DEL(s->shares->kept_sets, set);
-    if (set->image.v != image_version(s->image).v) {
+    if (set->image.v != image_content_version(s->image).v) {
         share_watch_set_free(set);
         return NULL;
     }

@@ -287,7 +287,7 @@ static void update_member(struct draft *d, const struct classic_group *g)
                                bytes_text(&d->was->id));
     }
     bool changed = subscribe(d);
-    req->image_seen = image_version(d->gp->c->options.image).v;
+    req->image_seen = image_content_version(d->gp->c->options.image).v;
     if (changed || replaces || d->cg == NULL || is_another_user(d) ||
         d->cg->image_seen != req->image_seen || d->epoch > d->target_epoch) {
         draft_update_target(d, changed, replaces);

@@ -85,7 +85,8 @@ static void note_name(struct pattern_cache *cache, const char *text)
 
 static bool is_current(const struct pattern_cache *cache)
 {
-    return cache->has_names && cache->version == image_version(cache->image).v;
+    return cache->has_names &&
+           cache->version == image_content_version(cache->image).v;
 }
 
 static void set_pending(struct pattern_cache *cache, struct cached_pattern *p,
@@ -114,7 +115,7 @@ bool pattern_cache_refresh(struct pattern_cache *cache)
         note_name(cache, topics[i]->name);
     }
     cache->has_names = true;
-    cache->version = image_version(cache->image).v;
+    cache->version = image_content_version(cache->image).v;
     for (struct cached_pattern *p = cache->patterns; p != NULL;
          p = p->hh.next) {
         set_pending(cache, p, p->n_tested < cache->n_names);

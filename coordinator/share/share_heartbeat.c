@@ -270,7 +270,7 @@ static void assign(struct decision *d)
 static enum kafka_error update_target(struct decision *d, bool resubscribed)
 {
     struct roster_draft *draft = &d->draft;
-    uint64_t version = image_version(draft->c->options.image).v;
+    uint64_t version = image_content_version(draft->c->options.image).v;
     if (!resubscribed && draft->roster->checked == version &&
         draft->epoch == draft->target_epoch) {
         return KAFKA_NONE;

@@ -212,7 +212,7 @@ static enum kafka_error update_group(struct streams_decision *d)
 {
     struct roster_draft *draft = &d->draft;
     struct roster_request *req = &d->beat->request;
-    uint64_t version = image_version(draft->c->options.image).v;
+    uint64_t version = image_content_version(draft->c->options.image).v;
     bool member_changed = update_metadata(d);
     if (d->metadata.topology_epoch < d->topology->epoch) {
         add_status(d, STREAMS_STALE_TOPOLOGY,

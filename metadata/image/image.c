@@ -144,6 +144,11 @@ void image_free(struct image *image)
 }
 
 /* ---- reading ------------------------------------------------------------- */
+log_index image_content_version(const struct image *image)
+{
+    return image->content_version;
+}
+
 log_index image_version(const struct image *image)
 {
     return image->version;

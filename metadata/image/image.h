@@ -155,6 +155,9 @@ void image_dump(const struct image *image,
                 void *arg);
 
 log_index image_version(const struct image *image);
+/* The same without the entries that only record uses of topics. Compare it to
+ * tell whether a result that was derived from the image is still valid. */
+log_index image_content_version(const struct image *image);
 /* Whether a dump is partly applied. The image then lacks settings and ACLs. */
 bool image_is_loading(const struct image *image);
 /* The cluster's level. What came with a level (base/feature_level.h) is written

@@ -1023,6 +1023,9 @@ enum err image_apply(struct image *image, log_index index,
         struct record one;
         e = record_next(&r, &one);
         ASSERT(e == ERR_OK);
+        if (one.type != RECORD_TOPIC_USES) {
+            image->content_version = index;
+        }
         apply_record(&a, &one);
         if (!may_stay_in_log(one.type)) {
             image->urgent_version = index;

@@ -40,7 +40,7 @@ struct image_answer {
 };
 
 struct image {
-    log_index version;
+    log_index version, content_version;
     /* The last entry with a record that must reach a snapshot soon. */
     log_index urgent_version;
     struct uuid cluster;

@@ -153,7 +153,7 @@ static void tick(struct env_timer *timer)
     if (!has_whole_image(s)) {
         return;
     }
-    const bool has_changed = l->synced.v != image_version(s->image).v;
+    const bool has_changed = l->synced.v != image_content_version(s->image).v;
     if (s->index == 0 &&
         (has_changed || now_of(s) - l->maintained_ms >= MAINTAIN_MS)) {
         l->maintained_ms = now_of(s);
@@ -162,7 +162,7 @@ static void tick(struct env_timer *timer)
     if (!has_changed) {
         return;
     }
-    l->synced = image_version(s->image);
+    l->synced = image_content_version(s->image);
     topic_clients_prune(s->clients->topic_clients, is_stored, s->image);
     if (s->index == 0) {
         sync_brokers(l);

@@ -165,7 +165,7 @@ static void take_ready(struct fetch_call *call)
 /* Who has waited may have lost the right to what has come. */
 static void check_rights(struct fetch_call *call)
 {
-    log_index now = image_version(call->rq->shard->image);
+    log_index now = image_content_version(call->rq->shard->image);
     bool same = now.v == call->rights_seen.v;
     call->rights_seen = now;
     for (struct fetch_part *part = call->parts; part != NULL && !same;
@@ -424,7 +424,7 @@ static void lane_ended(struct shard_task *task)
 static void session_refresh(struct fetch_call *call)
 {
     const struct fetch_conditions now = {
-        .metadata = image_version(call->rq->shard->image),
+        .metadata = image_content_version(call->rq->shard->image),
         .connection = call->rq->client->connection,
         .isolation = call->in.isolation_level,
         .by_rack = call->by_rack};
@@ -534,7 +534,7 @@ void api_fetch(struct request *rq)
         in->min_bytes = in->max_bytes;
     }
     call->by_rack = reads_by_rack(rq, in);
-    call->rights_seen = image_version(rq->shard->image);
+    call->rights_seen = image_content_version(rq->shard->image);
     if (in->max_wait_ms > 0 && in->min_bytes > 0) {
         fetch_long_poll_requested(&call->state);
     }
