@@ -111,8 +111,15 @@ void rest_log_failed_login(struct rest_call *call, const char *why)
 {
     connections_count_failed_login(call->shard->clients->connections);
     if (connections_may_complain(call->shard->clients->connections)) {
-        log_warn("http", "authentication failed client=%s reason=%s",
-                 call_of(call)->identity.host, LOG_VALUE(why));
+        const struct http_text sender =
+            http_request_field(&call->request, "x-forwarded-for");
+        const char *text = sender.n > 0 ? arena_printf(&call->arena, "%.*s",
+                                                       (int)sender.n, sender.p)
+                                        : NULL;
+        log_warn("http", "authentication failed client=%s reason=%s%s%s",
+                 call_of(call)->identity.host, LOG_VALUE(why),
+                 text != NULL ? " forwarded_for=" : "",
+                 text != NULL ? LOG_VALUE(text) : "");
     }
 }
 

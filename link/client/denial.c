@@ -130,10 +130,11 @@ static const char *operations_of(int16_t api, int16_t code)
 const char *denial_text(int16_t api, int16_t code, char out[DENIAL_TEXT_SIZE])
 {
     ASSERT(error_is_denial(code));
-    /* A producer id is denied on the cluster to a user who may write nowhere.
-     */
+    /* A producer id is denied on the cluster to a user who may write nowhere,
+     * and usage to one who owns no topic. */
     bool any_topic = code == KAFKA_CLUSTER_AUTHORIZATION_FAILED &&
-                     (api == API_INIT_PRODUCER_ID || api == API_PRODUCE);
+                     (api == API_INIT_PRODUCER_ID || api == API_PRODUCE ||
+                      api == API_DESCRIBE_TOPIC_USAGE);
     snprintf(out, DENIAL_TEXT_SIZE, "%s on the %s", operations_of(api, code),
              any_topic ? "topic" : resource_of(code));
     return out;

@@ -75,7 +75,7 @@ static void fill_gap(struct last_use *l, const char *event)
         now_of(s) - (is_known ? MAX(0, expiry_age_ms(now, uses.since_ms)) : 0);
     if (since_ms > l->since_ms) {
         l->since_ms = since_ms;
-        l->since_event = is_known ? "began its records" : event;
+        l->since_event = is_known ? "began to track topics" : event;
     }
     const struct image_topic *const *topics = NULL;
     int n = is_known ? image_topics(s->image, &topics) : 0;
@@ -114,7 +114,7 @@ static void sync_brokers(struct last_use *l)
     }
     if (lacks_earlier_runs(l)) {
         l->has_filled_start = true;
-        fill_gap(l, "started without its earlier records");
+        fill_gap(l, "started without its earlier knowledge");
     }
     if (!l->has_brokers) {
         l->started_ms = now_of(l->shard);
@@ -258,7 +258,7 @@ static void decode(struct last_use *l, const uint8_t *bytes, size_t size)
     l->has_saved = l->has_brokers = true;
     l->saved_run = run;
     l->since_ms = since_ms;
-    l->since_event = "began its records";
+    l->since_event = "began to track topics";
     l->brokers = brokers;
     for (uint32_t i = 0; i < n; i++) {
         const struct uuid id = codec_get_uuid(&r);

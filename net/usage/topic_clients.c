@@ -28,15 +28,21 @@ struct topic {
 struct user {
     struct row *named, *folded; /* the least recently active first */
     unsigned n_rows, n_clients;
-    char *groups; /* a name list; NULL if none is recorded */
-    size_t groups_size;
     UT_hash_handle hh;
     char name[];
 };
 
+/* The groups in a token, which clients share. The key is a name list. */
+struct groups {
+    unsigned refs;
+    UT_hash_handle hh;
+    char names[];
+};
+
 struct client {
     struct user *user;
-    unsigned refs; /* its rows, and the table's pointers to it */
+    struct groups *groups; /* NULL: it has none, or they are not recorded */
+    unsigned refs;         /* its rows, and the table's pointers to it */
     bool folded, has_groups;
     UT_hash_handle hh;
     uint8_t key[];
@@ -64,6 +70,7 @@ struct topic_clients {
     struct topic *topics;
     struct user *users;
     struct client *clients;
+    struct groups *groups;
     struct row *rows;
     size_t bytes;                    /* of users, clients and rows */
     size_t group_bytes;              /* of `bytes` */
@@ -210,13 +217,16 @@ static struct client *hold_folded(struct topic_clients *table,
     return client;
 }
 
-static void forget_groups(struct topic_clients *table, struct user *user)
+static void release_groups(struct topic_clients *table, struct client *client)
 {
-    table->bytes -= user->groups_size;
-    table->group_bytes -= user->groups_size;
-    mem_free(user->groups);
-    user->groups = NULL;
-    user->groups_size = 0;
+    struct groups *groups = client->groups;
+    client->groups = NULL;
+    if (groups != NULL && --groups->refs == 0) {
+        table->bytes -= sizeof *groups + groups->hh.keylen;
+        table->group_bytes -= sizeof *groups + groups->hh.keylen;
+        HASH_DEL(table->groups, groups);
+        mem_free(groups);
+    }
 }
 
 /* Accepts NULL. */
@@ -227,6 +237,7 @@ static void release_client(struct topic_clients *table, struct client *client)
     }
     struct user *user = client->user;
     table->bytes -= sizeof *client + client->hh.keylen;
+    release_groups(table, client);
     HASH_DEL(table->clients, client);
     mem_free(client);
     if (--user->n_clients == 0) {
@@ -234,7 +245,6 @@ static void release_client(struct topic_clients *table, struct client *client)
         table->largest = table->largest == user ? NULL : table->largest;
         table->bytes -= sizeof *user + user->hh.keylen;
         HASH_DEL(table->users, user);
-        forget_groups(table, user);
         mem_free(user);
     }
 }
@@ -268,26 +278,44 @@ void topic_clients_select(struct topic_clients *table, uint64_t connection,
     table->now_ms = now_ms;
 }
 
-static struct name_list groups_of(const struct user *user)
+static struct name_list groups_of(const struct client *client)
 {
-    return (struct name_list){user->groups, user->groups_size};
+    const struct groups *groups = client->groups;
+    return groups != NULL ? (struct name_list){groups->names, groups->hh.keylen}
+                          : (struct name_list){0};
+}
+
+/* Returns NULL if there is no space for them. */
+static struct groups *hold_groups(struct topic_clients *table,
+                                  struct name_list names)
+{
+    struct groups *groups = NULL;
+    const size_t size = sizeof *groups + names.size;
+    HASH_FIND(hh, table->groups, names.p, names.size, groups);
+    if (groups == NULL && table->group_bytes + size <= LIMIT_GROUPS_BYTES) {
+        groups = mem_zalloc(size);
+        memcpy(groups->names, names.p, names.size);
+        HASH_ADD_KEYPTR(hh, table->groups, groups->names, names.size, groups);
+        table->group_bytes += size;
+        table->bytes += size;
+    }
+    if (groups != NULL) {
+        groups->refs++;
+    }
+    return groups;
 }
 
 void topic_clients_set_groups(struct topic_clients *table,
                               struct name_list groups)
 {
-    struct user *user = table->selected->user;
-    table->selected->has_groups = groups.size > 0;
-    if (groups.size == 0 || name_list_equal(groups, groups_of(user))) {
+    struct client *client = table->selected;
+    client->has_groups = groups.size > 0;
+    if (name_list_equal(groups, groups_of(client))) {
         return;
     }
-    forget_groups(table, user);
-    if (groups.size <= LIMIT_USER_GROUPS_BYTES &&
-        table->group_bytes + groups.size <= LIMIT_GROUPS_BYTES) {
-        table->group_bytes += groups.size;
-        user->groups = memcpy(mem_alloc(groups.size), groups.p, groups.size);
-        user->groups_size = groups.size;
-        table->bytes += groups.size;
+    release_groups(table, client);
+    if (groups.size > 0 && groups.size <= LIMIT_TOKEN_GROUPS_BYTES) {
+        client->groups = hold_groups(table, groups);
     }
 }
 
@@ -462,6 +490,13 @@ static void add_flags(struct row *row, int flags, int64_t now_ms)
     row->total.flags |= flags;
 }
 
+void topic_clients_begin_use(struct topic_clients *table,
+                             const struct uuid *topic, int64_t now_ms)
+{
+    table->now_ms = now_ms;
+    note_use(table, topic_clients_topic(table, topic));
+}
+
 void topic_clients_add(struct topic_clients *table, const struct uuid *topic,
                        enum client_role role, struct client_use use)
 {
@@ -511,9 +546,7 @@ void topic_clients_each_row(const struct topic_clients *table, int64_t now_ms,
         out.client.client_id = take_name(&at);
         out.client.host = take_name(&at);
         out.library = take_name(&at);
-        if (r->key.client->has_groups) {
-            out.groups = groups_of(r->key.client->user);
-        }
+        out.groups = groups_of(r->key.client);
         out.groups_are_known =
             !r->key.client->has_groups || out.groups.size > 0;
         each(arg, &out);

@@ -16,9 +16,10 @@
 #include "net/usage/usage.h"
 
 #define LIMIT_TOPIC_CLIENTS_BYTES MEMORY_TOPIC_CLIENTS
-/* The groups of tokens may take this part of it, and those of one user this. */
+/* The groups of tokens may take this part of it, and those of one token this.
+ */
 #define LIMIT_GROUPS_BYTES (LIMIT_TOPIC_CLIENTS_BYTES / 4)
-#define LIMIT_USER_GROUPS_BYTES ((size_t)32 << 10)
+#define LIMIT_TOKEN_GROUPS_BYTES ((size_t)32 << 10)
 /* The client id and the host of a folded row. */
 #define CLIENT_FOLDED "*"
 #define USAGE_NEVER INT64_MIN
@@ -62,8 +63,7 @@ struct client_row {
     enum client_role role;
     struct client_use total;
     int64_t bytes_per_second, idle_ms;
-    /* Those of the user's latest token, if this client had any. */
-    struct name_list groups;
+    struct name_list groups; /* in its latest token */
     bool groups_are_known;
 };
 
@@ -92,6 +92,9 @@ void topic_clients_select(struct topic_clients *table, uint64_t connection,
 /* Sets the groups in the token of the selected client. */
 void topic_clients_set_groups(struct topic_clients *table,
                               struct name_list groups);
+/* Counts a use before its result is known, so that it is reported sooner. */
+void topic_clients_begin_use(struct topic_clients *table,
+                             const struct uuid *topic, int64_t now_ms);
 void topic_clients_add(struct topic_clients *table, const struct uuid *topic,
                        enum client_role role, struct client_use use);
 

@@ -1,5 +1,6 @@
 #include "tools/query/permissions.h"
 
+#include "schema/describe_transactions.h"
 #include "schema/metadata.h"
 #include "tools/client/request.h"
 
@@ -44,6 +45,20 @@ bool permissions_on_topic(const struct cli *cli, const char *topic,
 bool permissions_on_cluster(const struct cli *cli, enum acl_operation operation)
 {
     return permissions_allow(authorized_operations(cli, NULL), operation);
+}
+
+bool permissions_hide_transactions(const struct cli *cli)
+{
+    struct wire_str any = WIRE_STR("flotilla-permission-check");
+    const struct describe_transactions_request in = {&any, 1};
+    struct describe_transactions_response out;
+    const struct client_request call = {.cli = cli,
+                                        .api = API_DESCRIBE_TRANSACTIONS,
+                                        .timeout_ms = client_lookup_ms(cli)};
+    return client_request(&call, &in, NULL, &out) &&
+           out.n_transaction_states == 1 &&
+           out.transaction_states->error_code ==
+               KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
 }
 
 bool permissions_to_delete_topic(const struct cli *cli, const char *topic)

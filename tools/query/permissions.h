@@ -16,6 +16,8 @@ bool permissions_on_cluster(const struct cli *cli,
 /* Brokers never report DELETE on the cluster. A user with all reported cluster
  * permissions is assumed to have DELETE too. */
 bool permissions_to_delete_topic(const struct cli *cli, const char *topic);
+/* Whether the user may not describe an arbitrary transactional id. */
+bool permissions_hide_transactions(const struct cli *cli);
 /* Prints which permission is missing, and returns `status`. `name` is NULL for
  * the cluster. */
 int permissions_lacking(const struct cli *cli, int status,

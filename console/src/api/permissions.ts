@@ -86,7 +86,9 @@ export function explainDenials(api: keyof Apis, value: unknown, outerTopic?: str
   if (typeof value !== "object" || value === null) return;
   const part = value as Record<string, string | undefined>;
   const topic = part.name ?? part.topic_name ?? part.resource_name ?? outerTopic;
-  const resource = DENIED[part.error ?? ""];
+  const denied = DENIED[part.error ?? ""];
+  // Permissions on the topic suffice there, although the error names the cluster.
+  const resource = denied && api === "describe_topic_usage" ? "topic" : denied;
   if (resource) {
     const names = {
       topic,

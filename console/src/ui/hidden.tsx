@@ -7,9 +7,9 @@ import { Empty } from "./status";
 
 type Resource = Parameters<typeof describesEvery>[0];
 
-/** True until the user is known to see every resource of the type. */
+/** True unless the user sees every resource of the type. False until the broker has responded. */
 export const useMayBeHidden = (resource: Resource) =>
-  useQuery(["describes-every", resource], () => describesEvery(resource)).data !== true;
+  useQuery(["describes-every", resource], () => describesEvery(resource)).data === false;
 
 interface Props {
   icon: ComponentProps<typeof Empty>["icon"];

@@ -502,6 +502,8 @@ static void topic_find(struct produce_call *call,
     }
     if (call->topic != NULL) {
         call->rules = schema_rules_of(call->topic);
+        topic_clients_begin_use(rq->shard->clients->topic_clients,
+                                &call->topic->id, (int64_t)env_now_ms(rq->env));
     }
 }
 

@@ -28,7 +28,7 @@ struct listed_topic {
     UT_hash_handle hh;
 };
 
-/* The listed groups of a user, on the shard that is being visited. */
+/* The listed groups of a token, on the shard that is being visited. */
 struct listed_groups {
     const char *all; /* the key */
     struct wire_str *names;
@@ -459,12 +459,8 @@ static void deny(struct usage_call *call)
     call->out.n_topics = 0;
     call->out.hides_topics = false;
     call->out.error_code = KAFKA_CLUSTER_AUTHORIZATION_FAILED;
-    call->out.error_message = wire_str_of(
-        call->in.include_clients
-            ? "Listing clients requires Describe and DescribeConfigs on the "
-              "topic or on the cluster."
-            : "Topic usage requires Describe on the cluster, or Describe and "
-              "DescribeConfigs on the topic.");
+    call->out.error_message = WIRE_STR(
+        "The user may see the usage of neither these topics nor the cluster.");
     request_respond(call->rq, &describe_topic_usage_response_message,
                     &call->out);
 }

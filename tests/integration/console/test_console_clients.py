@@ -3,6 +3,7 @@
 import json
 from collections.abc import Iterator
 from contextlib import closing
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -108,6 +109,26 @@ def test_a_limited_user_sees_no_other_topic(cluster: ConsoleCluster) -> None:
     preview = cluster.http("/v1/admin/preview_changes", deletion, "tc-shop").body
     assert affected(preview) == {"second"}
     assert "hidden from this user" in preview["clients_gap"]
+
+
+def test_commands_say_what_is_hidden_from_a_team(cluster: ConsoleCluster, tmp_path: Path) -> None:
+    config = tmp_path / "shop.properties"
+    config.write_text("".join(f"{k}={v}\n" for k, v in cluster.login("tc-shop").items()))
+
+    def as_team(line: str) -> str:
+        servers = cluster.login("tc-shop")["bootstrap.servers"]
+        return tool(cluster, f"{line} -b {servers} --command-config {config}").stderr
+
+    assert "Only transactions that this user may describe" in as_team("txn list")
+    assert "Only transactions" not in tool(cluster, "txn list").stderr
+    assert "Only the topics that this user may see" in as_team("topic clients")
+    assert "`describe-configs` on the topic" in as_team("topic clients tc.a")
+    cluster.call("acl allow tc-shop all group:tc-own")
+    cluster.call("group reset-offsets tc-own --topic tc.c --to earliest --yes")
+    for line in "group describe tc-own", "group delete tc-own --dry-run":
+        assert "Only topics that this user may describe" in as_team(line)
+    cluster.call("group delete tc-own --yes")
+    cluster.call("acl remove tc-shop all group:tc-own")
 
 
 @pytest.mark.parametrize(

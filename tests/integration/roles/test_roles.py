@@ -153,6 +153,9 @@ def test_previews_name_the_clients_of_a_group(cluster):
     assert cluster.direct(cluster.token("pre-one", "pre", "new")).writes("billing.cards")
     assert cluster.through_gateway(cluster.token("pre-two", "pre", "also")).writes("billing.cards")
 
+    with cluster.http(cluster.token("pre-one", "audit")) as http:  # another client of that user
+        assert allowed(http.get("/v1/topics/billing.eu/records"))
+
     assert affected("role remove billing Group:pre") == {"pre-one"}
     assert affected("role remove billing Group:also") == set()
     assert affected("role add contractors Group:new") == {"pre-one"}

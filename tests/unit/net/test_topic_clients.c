@@ -243,13 +243,14 @@ START_TEST(test_groups_of_large_tokens_displace_no_client)
         snprintf(user, sizeof user, "u%d", i);
         const struct usage_client client = {wire_str_of(user), WIRE_STR("c"),
                                             WIRE_STR("h")};
+        memcpy(group, user, strlen(user));
         topic_clients_select(own, (uint64_t)i, client, WIRE_STR(""), i);
         topic_clients_set_groups(own, (struct name_list){group, sizeof group});
         topic_clients_add(own, &(struct uuid){{1}}, ROLE_READS,
                           (struct client_use){0});
     }
     topic_clients_each_row(own, 2000, count_known, counts);
-    ck_assert_int_eq(counts[true], LIMIT_GROUPS_BYTES / sizeof group);
+    ck_assert_int_eq(counts[true], LIMIT_GROUPS_BYTES / sizeof group - 1);
     ck_assert_int_eq(counts[true] + counts[false], 2000);
     topic_clients_free(own);
 }

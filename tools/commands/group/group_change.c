@@ -104,6 +104,9 @@ int group_delete_run(struct cli *cli)
             risks_add(&preview, PREVIEW_DELETE_GROUP, cli_argument(cli, i));
         }
         risks_show(cli, &preview);
+        if (status == EXIT_DONE) {
+            client_tell_hidden(cli, client_lookup_ms(cli));
+        }
     }
     if (status != EXIT_DONE) {
         return status;

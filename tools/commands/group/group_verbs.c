@@ -195,5 +195,9 @@ static int describe_given(struct cli *cli)
 int group_describe_run(struct cli *cli)
 {
     cli_arguments_or(cli, "every-group");
-    return cli_each_argument(cli, describe_given);
+    int status = cli_each_argument(cli, describe_given);
+    if (status == EXIT_DONE) {
+        client_tell_hidden(cli, client_lookup_ms(cli));
+    }
+    return status;
 }

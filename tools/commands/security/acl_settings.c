@@ -96,7 +96,8 @@ const char *acl_other_identity(const struct acl_settings *settings,
 {
     const char *user = principal_name(principal, PRINCIPAL_USER);
     const size_t n = strlen(settings->sso_prefix);
-    if (n == 0 || user == NULL || strcmp(user, "*") == 0) {
+    if (n == 0 || user == NULL || strcmp(user, "*") == 0 ||
+        principal_name(user, PRINCIPAL_GROUP) != NULL) {
         return NULL;
     }
     return strncmp(user, settings->sso_prefix, n) == 0 && user[n] != '\0'

@@ -14,6 +14,7 @@
 #include "tools/cli/row.h"
 #include "tools/client/request.h"
 #include "tools/query/merged_list.h"
+#include "tools/query/permissions.h"
 #include "tools/commands/node/node_command.h"
 #include "tools/query/nodes.h"
 #include "tools/cli/output.h"
@@ -109,6 +110,12 @@ static int list_all(struct cli *cli)
     rows = output_sorted(rows, "transaction");
     output_rows(cli, rows, columns);
     json_decref(rows);
+    if (permissions_hide_transactions(cli)) {
+        cli_fail(cli, EXIT_DONE,
+                 "Only transactions that this user may describe are listed. To "
+                 "list all: flotilla acl allow USER describe "
+                 "'transactional-id:*'");
+    }
     return merged_list_status(cli, &g);
 }
 

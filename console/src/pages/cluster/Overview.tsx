@@ -9,6 +9,7 @@ import { useLags } from "../../model/lags";
 import { type Topic, useTopics } from "../../model/topics";
 import { type Usage, useHistory, useTopicUsage } from "../../model/traffic";
 import { ChangeButton } from "../../ui/ChangeButton";
+import { useMayBeHidden } from "../../ui/hidden";
 import { Card, Name, Page, Stat, Stats } from "../../ui/layout";
 import { Empty, Loaded, Notice } from "../../ui/status";
 import { type Column, numeric, Table } from "../../ui/Table";
@@ -65,6 +66,8 @@ function Totals({ topics, denial, health: { up, down } }: Props) {
   const load = useHistory().data?.at(-1)?.cluster;
   const usage = useTopicUsage().data;
   const groups = useListing().data?.groups;
+  const active = groups?.filter((group) => group.state !== "Empty").length;
+  const mayHideGroups = useMayBeHidden("group");
   const own = topics.filter((topic) => !topic.internal);
   return (
     <Stats>
@@ -88,8 +91,8 @@ function Totals({ topics, denial, health: { up, down } }: Props) {
       />
       <Stat
         label="Groups"
-        value={count(groups?.length)}
-        note={groups && `${count(groups.filter((group) => group.state !== "Empty").length)} active`}
+        value={count(mayHideGroups && !groups?.length ? undefined : groups?.length)}
+        note={groups && (mayHideGroups ? "others are hidden from you" : `${count(active)} active`)}
       />
       <Stat
         label="Stored"

@@ -8,6 +8,7 @@ import { configValues, GROUP } from "../../model/configs";
 import { type Deliveries, type Group, lagText, loadGroup, summarize } from "../../model/groups";
 import { partitionName } from "../../model/topics";
 import { ChangeButton } from "../../ui/ChangeButton";
+import { useMayBeHidden } from "../../ui/hidden";
 import { Name, Page, Stat, Stats, Tabs } from "../../ui/layout";
 import { Badge, Empty, Loaded, Notice } from "../../ui/status";
 import { Settings } from "../Settings";
@@ -19,6 +20,7 @@ import { Members, ProgressTable, Topology } from "./tables";
 function Totals({ group: { type, progress, members, assignor } }: { group: Group }) {
   const { lag, lagMs, partial } = summarize(progress);
   const [nextDueMs] = progress.flatMap((p) => p.nextDueMs ?? []).sort((a, b) => a - b);
+  const visible = useMayBeHidden("topic") ? " that you may see" : "";
   const caveat = partial ? "; some partitions are unknown" : "";
   const total = (name: keyof Deliveries) => count(knownSum(progress, (p) => p.deliveries?.[name]));
   return (
@@ -56,7 +58,7 @@ function Totals({ group: { type, progress, members, assignor } }: { group: Group
           <Stat
             label="Partitions"
             value={count(progress.length)}
-            note={`of ${plural(unique(progress.map((p) => p.topic)).length, "topic")}`}
+            note={`of ${plural(unique(progress.map((p) => p.topic)).length, "topic")}${visible}`}
           />
         </>
       )}
