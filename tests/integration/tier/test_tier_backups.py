@@ -250,19 +250,21 @@ def stopped(tier_cluster, tmp_path):
 
 @pytest.mark.parametrize("options", [[], ["--skip-missing"]])
 def test_a_resumed_restore_keeps_records_whose_objects_have_expired(stopped, tmp_path, options):
+    first, last = object_at(stopped, 0), object_at(stopped, 299)  # before the copy adds its own
     assert "it is corrupt" in restore(stopped, tmp_path, "copy", *options, status=1)
-    flip_bit(object_at(stopped, 299))
-    object_at(stopped, 0).unlink()
+    flip_bit(last)
+    first.unlink()
     restore(stopped, tmp_path, "copy", *options)
     assert stopped.read("copy") == {n: value_of(n) for n in range(300)}
 
 
 def test_a_download_that_is_resumed_with_attach_keeps_its_records(stopped, tier_cluster, tmp_path):
+    first, last = object_at(stopped, 0), object_at(stopped, 299)  # before the copy adds its own
     stopped.kill(1)
     target = tier_cluster(1, f"tier.url=file://{stopped.bucket}")
     assert "it is corrupt" in restore(target, tmp_path, "copy", status=1)
-    flip_bit(object_at(stopped, 299))
-    object_at(stopped, 0).unlink()
+    flip_bit(last)
+    first.unlink()
     restore(target, tmp_path, "copy", "--attach", "--skip-missing")
     assert bounds(target, "copy") == [(0, 300)]
     assert target.read("copy") == {n: value_of(n) for n in range(300)}
