@@ -8,7 +8,7 @@
 #include "base/assert.h"
 #include "base/log/log.h"
 #include "base/mem.h"
-#include "metadata/controller/use_records.h"
+#include "metadata/usage/use_records.h"
 #include "metadata/member/quorum_recovery.h"
 #include "metadata/metadata_impl.h"
 #include "metadata/placement/drain.h"

@@ -8,7 +8,7 @@
 #include "base/limits.h"
 #include "base/log/log.h"
 #include "broker/peers/peer_history.h"
-#include "metadata/controller/use_records.h"
+#include "metadata/usage/use_records.h"
 #include "metadata/image/topic_history.h"
 #include "metadata/image/topic_uses.h"
 #include "net/front.h"

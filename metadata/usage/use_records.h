@@ -1,8 +1,8 @@
 /* Writes the bounds of metadata/image/topic_uses.h. Nothing is retried here:
  * a broker repeats its request until its image has the bound. Runs on shard 0,
  * and does nothing except on the controller. */
-#ifndef METADATA_CONTROLLER_USE_RECORDS_H
-#define METADATA_CONTROLLER_USE_RECORDS_H
+#ifndef METADATA_USAGE_USE_RECORDS_H
+#define METADATA_USAGE_USE_RECORDS_H
 
 #include "raft/peer/transport.h"
 

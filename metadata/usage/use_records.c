@@ -1,4 +1,4 @@
-#include "metadata/controller/use_records.h"
+#include "metadata/usage/use_records.h"
 
 #include "metadata/image/record.h"
 #include "metadata/metadata_impl.h"
