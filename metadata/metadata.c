@@ -8,11 +8,11 @@
 #include "base/assert.h"
 #include "base/log/log.h"
 #include "base/mem.h"
-#include "metadata/usage/use_records.h"
 #include "metadata/member/quorum_recovery.h"
 #include "metadata/metadata_impl.h"
 #include "metadata/placement/drain.h"
 #include "metadata/tier/round.h"
+#include "metadata/usage/use_records.h"
 #include "raft/host/disk.h"
 
 static const struct group_ops metadata_group_ops;

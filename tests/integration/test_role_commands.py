@@ -207,6 +207,8 @@ def test_settings_that_would_match_nobody(admin: Admin, flotilla: Path, tmp_path
     for name in "Role:billing", "Group:Data":
         refusal = admin.run(f"quota set --user {name} producer_byte_rate=1000", 2)
         assert "cannot name a role or a group" in refusal
+        declared = f"quotas: [{{user: '{name}', config: {{producer_byte_rate: 1000}}}}]"
+        assert "cannot name a role or a group" in admin.apply(declared, "--dry-run")
     for users, warns in ("User:a; Group:ops", True), ("User:Group:a;Role:ops;", False):
         file = tmp_path / "server.properties"
         file.write_text(f"log.dirs={tmp_path}/data\nsuper.users={users}\n")

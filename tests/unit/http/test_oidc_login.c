@@ -2,6 +2,8 @@
  * that is down, hangs or changes its key. */
 #include "auth/limits.h"
 #include "base/env/env_clock.h"
+#include "http/auth/cookies.h"
+#include "http/auth/oidc_session.h"
 #include "tests/sim/sim_http.h"
 #include "tests/unit/http/rest_world.h"
 #include "tests/unit/support/jwt_maker.h"
@@ -232,6 +234,31 @@ START_TEST(test_callbacks__of_others_pass_a_sender_that_fails)
     finish();
 }
 
+/* Even the holder of the key cannot act as another kind of user. */
+START_TEST(test_session__names_only_a_user_of_single_sign_on)
+{
+    start(NULL);
+    begin_login(200); /* creates the secret */
+    struct rest_call call = {.shard = broker_shard(brokers[0].broker, 0)};
+    struct oidc_key session_key;
+    ck_assert(rest_oidc_key(&call, &session_key));
+    for (int i = 0; i < 2; i++) {
+        const struct oidc_person person = {
+            .user = i == 0 ? "oidc:admin" : "admin", .display_name = ""};
+        struct oidc_session session;
+        oidc_session_init(&session, &person, (struct name_list){0});
+        session.expires_ms = env_machine_ms(call.shard->env) + 60000;
+        struct client *c =
+            send_to(0,
+                    "GET /v1/topics HTTP/1.0\r\n"
+                    "Cookie: flotilla_session=" REST_COOKIE_OIDC ".%s\r\n\r\n",
+                    oidc_session_write(&session_key, &session, &call.arena));
+        ck_assert_int_eq(status_of(c), i == 0 ? 200 : 401);
+    }
+    arena_free(&call.arena);
+    finish();
+}
+
 int main(void)
 {
     Suite *s = suite_create("oidc_login");
@@ -243,6 +270,7 @@ int main(void)
     tcase_add_test(tc, test_callback__waits_for_a_rotated_key);
     tcase_add_test(tc, test_callbacks__are_bounded_while_the_provider_hangs);
     tcase_add_test(tc, test_callbacks__of_others_pass_a_sender_that_fails);
+    tcase_add_test(tc, test_session__names_only_a_user_of_single_sign_on);
     suite_add_tcase(s, tc);
     SRunner *runner = srunner_create(s);
     srunner_run_all(runner, CK_ENV);

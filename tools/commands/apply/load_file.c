@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "metadata/security/acl_input.h"
+#include "metadata/security/roles.h"
 #include "tools/cli/input.h"
 #include "tools/commands/apply/spec_files.h"
 #include "tools/commands/apply/load.h"
@@ -236,6 +237,22 @@ static void warn_of_acls(const struct cli *cli, struct spec *s,
     }
 }
 
+static void warn_of_quotas(const struct cli *cli, struct spec *s)
+{
+    for (size_t i = 0; i < spec_count(s, SPEC_QUOTA); i++) {
+        const struct spec_item *item = spec_at(s, SPEC_QUOTA, i);
+        const char *names[SPEC_QUOTA_PARTS];
+        spec_quota_names(item, &s->arena, names);
+        const char *user = names[0] != NULL ? names[0] : "";
+        if (principal_name(user, PRINCIPAL_ROLE) != NULL ||
+            principal_name(user, PRINCIPAL_GROUP) != NULL) {
+            spec_fail(cli, EXIT_DONE, item,
+                      "Warning: A quota cannot name a role or a group, so it "
+                      "limits no member. Set one for each user.");
+        }
+    }
+}
+
 int spec_load_file(const struct cli *cli, struct spec *s)
 {
     struct spec_files files = {.arena = &s->arena,
@@ -245,6 +262,7 @@ int spec_load_file(const struct cli *cli, struct spec *s)
     if (status == EXIT_DONE) {
         warn_of_acls(cli, s, SPEC_ACL);
         warn_of_acls(cli, s, SPEC_ROLE);
+        warn_of_quotas(cli, s);
         status = schemas_load_files(cli, s);
     }
     if (status == EXIT_DONE) {

@@ -7,7 +7,7 @@ import { ChangeButton } from "../../ui/ChangeButton";
 import { Input, Select } from "../../ui/controls";
 import { FormDialog } from "../../ui/Dialog";
 import { Card, Facts, Page } from "../../ui/layout";
-import { Empty, Loaded } from "../../ui/status";
+import { Empty, Loaded, Notice } from "../../ui/status";
 import { actions, type Column, FilteredTable } from "../../ui/Table";
 
 interface Quota {
@@ -66,7 +66,8 @@ function SetQuota({ existing }: { existing?: Quota }) {
     );
   const quota = { entity, key, value: Number(limit) };
   const current = useQuotas().data?.find((other) => idOf(other) === idOf(quota));
-  const complete = entity.length > 0 && quota.value > 0;
+  const namesRole = !existing && /^(Role|Group):/.test(names.user ?? "");
+  const complete = entity.length > 0 && quota.value > 0 && !namesRole;
   return (
     <FormDialog
       title={existing ? key : "Set a quota"}
@@ -93,6 +94,11 @@ function SetQuota({ existing }: { existing?: Quota }) {
               />
             ))}
           </div>
+          {namesRole && (
+            <Notice tone="warn">
+              A quota cannot name a role or a group. Set one for each user.
+            </Notice>
+          )}
         </>
       )}
       <Input
