@@ -19,6 +19,8 @@
 /* A shard that sends no sample for longer is blocked, and not just short of
  * CPU. */
 #define SHARD_SILENT_MS 2000
+/* No saturated disk moves so little. */
+#define IDLE_DISK_KIB 1024
 
 _Static_assert(WAIT_METER_TICKS < 64, "the slow ticks are a uint64_t");
 _Static_assert(LIMIT_DATA_DIRS <= 32, "a set of directories is a uint32_t");
@@ -176,6 +178,30 @@ static uint32_t busy_followers(const struct fitness_subject *s, uint32_t ms)
     return n;
 }
 
+/* Whether this broker waits for a flush although its WAL's disk is idle, or is
+ * still demoted for such a wait. */
+static bool has_slow_flush(const struct wait_judge *j,
+                           const struct wait_input *in, const uint32_t *own)
+{
+    return (j->broker.meter.faulty && j->broker.cause == WAIT_SEGMENT_FLUSH) ||
+           (in->requests.broker.cause == WAIT_SEGMENT_FLUSH &&
+            in->disk_kib_per_s < IDLE_DISK_KIB &&
+            own[MEASURE_WAL_PENDING_MS] < SLOW_WAIT_MS);
+}
+
+/* Peers also hold their producers back for a faulty follower, which that must
+ * not excuse. The waits of their requests still do. */
+static void ignore_held_producers(const struct fitness_cluster *c,
+                                  struct fitness_measures *all)
+{
+    for (int i = 0; i < c->n; i++) {
+        if (i != c->self && all[i].of[MEASURE_OVERLOADED]) {
+            all[i].of[MEASURE_OVERLOADED] = 0;
+            all[i].of[MEASURE_PEAK_MS] = all[i].of[MEASURE_BROKER_PEAK_MS];
+        }
+    }
+}
+
 static void judge_scope(struct wait_scope *s,
                         const struct fitness_subject *subject,
                         enum fitness_cause cause, uint64_t now_ms)
@@ -223,6 +249,9 @@ void wait_judge_tick(struct wait_judge *j, const struct fitness_cluster *c,
                   [WRITE_BATCHES] = per_s(m, WRITE_BATCHES)}};
     struct fitness_measures all[LIMIT_BROKERS];
     fitness_measure(c, all);
+    if (has_slow_flush(j, in, all[c->self].of)) {
+        ignore_held_producers(c, all);
+    }
     struct fitness_measures own = all[c->self];
     struct fitness_subject subject = {&own, all, fitness_peers_of(c, c->self)};
     measure_waits(m, &in->requests.broker, own.of);

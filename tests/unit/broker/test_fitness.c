@@ -478,6 +478,22 @@ START_TEST(test_fitness__holding_producers_back_is_a_wait_but_no_fault)
 }
 END_TEST
 
+/* The peers hold their producers back because this follower is late. */
+START_TEST(test_fitness__held_producers_excuse_no_idle_disk)
+{
+    begin_waits();
+    for (int i = 1; i <= 2; i++) {
+        reports[i].load.is_overloaded = true;
+        reports[i].waits.peak_ms = 4000;
+    }
+    input.requests.broker.cause = WAIT_SEGMENT_FLUSH;
+    input.disk_kib_per_s = 2000;
+    ck_assert_str_eq(wait_for(&input.requests.broker.ms, 60000, 3), "...");
+    input.disk_kib_per_s = 100;
+    ck_assert_str_eq(wait_for(&input.requests.broker.ms, 60000, 3), "R..");
+}
+END_TEST
+
 START_TEST(test_fitness__many_writes_explain_the_waits_for_them)
 {
     struct wait_sample *s = &input.requests.broker;
@@ -894,6 +910,7 @@ int main(void)
     tcase_add_test(c,
                    test_fitness__a_demotion_that_moves_the_trouble_is_futile);
     tcase_add_loop_test(c, test_fitness__a_link_that_delivers_is_busy, 0, 2);
+    tcase_add_test(c, test_fitness__held_producers_excuse_no_idle_disk);
     suite_add_tcase(suite, c);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
