@@ -8,7 +8,7 @@
 #include "net/front.h"
 #include "net/usage/topic_clients.h"
 
-#define PAUSE_MS 100
+#define PAUSE_MS 50
 #define RETRY_MS 1000
 #define TIMEOUT_MS 2000
 

@@ -162,7 +162,7 @@ static void begin(int seed, unsigned n_shards, const char *more)
     unit_broker_create(sim, &brokers[0], "t", 3);
 }
 
-static const struct rest_shard *first_shard(void)
+static struct rest_shard *first_shard(void)
 {
     return broker_shard(brokers[0].broker, 0)->clients->rest;
 }

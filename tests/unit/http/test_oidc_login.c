@@ -239,23 +239,25 @@ START_TEST(test_session__names_only_a_user_of_single_sign_on)
 {
     start(NULL);
     begin_login(200); /* creates the secret */
-    struct rest_call call = {.shard = broker_shard(brokers[0].broker, 0)};
+    struct call whole = {.home = first_shard()};
+    struct rest_call *call = (struct rest_call *)&whole;
+    call->shard = broker_shard(brokers[0].broker, 0);
     struct oidc_key session_key;
-    ck_assert(rest_oidc_key(&call, &session_key));
+    ck_assert(rest_oidc_key(call, &session_key));
     for (int i = 0; i < 2; i++) {
         const struct oidc_person person = {
             .user = i == 0 ? "oidc:admin" : "admin", .display_name = ""};
         struct oidc_session session;
         oidc_session_init(&session, &person, (struct name_list){0});
-        session.expires_ms = env_machine_ms(call.shard->env) + 60000;
+        session.expires_ms = env_machine_ms(call->shard->env) + 60000;
         struct client *c =
             send_to(0,
                     "GET /v1/topics HTTP/1.0\r\n"
                     "Cookie: flotilla_session=" REST_COOKIE_OIDC ".%s\r\n\r\n",
-                    oidc_session_write(&session_key, &session, &call.arena));
+                    oidc_session_write(&session_key, &session, &call->arena));
         ck_assert_int_eq(status_of(c), i == 0 ? 200 : 401);
     }
-    arena_free(&call.arena);
+    arena_free(&call->arena);
     finish();
 }
 
