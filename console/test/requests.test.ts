@@ -62,11 +62,14 @@ const NO_LAGS = { complete: true, checked_groups: 0, matching_groups: 0, groups:
 
 test("a group that cannot be described may read the topic", async () => {
   const brokers = { describe_cluster, api_versions, list_group_lags: () => NO_LAGS };
-  serve({ ...brokers, list_groups: () => ({ groups: [], lags: NO_LAGS }) });
-  assert.equal(await describeReaders("t"), "none");
+  for (const allowed of [true, false]) {
+    const permission = () => ({ allowed });
+    serve({ ...brokers, permission, list_groups: () => ({ groups: [], lags: NO_LAGS }) });
+    assert.match(await describeReaders("t"), allowed ? /^none$/ : /hidden from you/);
+  }
   const groups = [{ group_id: "g", group_type: "classic" }];
   serve({ ...brokers, list_groups: () => ({ groups, lags: NO_LAGS }) });
-  assert.match(await describeReaders("t"), /^unknown/);
+  assert.match(await describeReaders("t"), /^unknown .* not be checked/);
 });
 
 test("the lag is incomplete if a broker fails, is late or runs an earlier release", async () => {
