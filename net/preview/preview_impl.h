@@ -132,8 +132,8 @@ bool preview_has_group_members(const struct preview *p);
 /* Lists the groups that the changes add to roles, in the query's arena. */
 int preview_new_groups(struct preview *p, struct wire_str **out);
 /* The change of an ACL or membership after which the operation is no longer
- * allowed, or NULL. It counts the roles that name the user, but not those of
- * groups. `is_super` is about the present. */
+ * allowed, or NULL. `groups` are those in the client's token. `is_super` is
+ * about the present. */
 const struct preview_change *preview_revoking_change(
     const struct preview *p, struct acl_question question,
     struct name_list groups, bool is_super);

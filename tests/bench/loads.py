@@ -50,7 +50,8 @@ class Driver:
         name = "bench-%d" % self.topics
         if cluster.wire == "nats":
             harness.run([self.nats, "-url", cluster.url, "-stream", name,
-                         "-streams", str(partitions), "-create"], timeout=120)
+                         "-streams", str(partitions), "-create", *config],
+                        timeout=120)
             return name
         for _ in range(240):
             done = subprocess.run(

@@ -1,6 +1,7 @@
 """The clusters that are measured: three brokers each, on loopback."""
 import os
 import shutil
+import signal
 import subprocess
 import tempfile
 
@@ -29,6 +30,20 @@ class Flotilla(launcher.Cluster):
         """For clients and brokers, as `flotilla dev --secure` has it."""
         self.more = ("--secure",)
         self.client = os.path.join(self.data, "client.properties")
+
+    def stop_last(self):
+        last = self.started_by_hand.get(self.n)
+        if last:
+            last.terminate()
+            last.wait()
+        else:
+            self.end(self.n, signal.SIGTERM)
+
+    def start_last(self, has_new_disk):
+        self.restart(self.n)
+        if has_new_disk:
+            self.wait_log(self.n, "replace-disk")
+            self.call(f"node replace-disk {self.n} --yes")
 
     def stop(self):
         super().stop()
@@ -105,6 +120,10 @@ class Baseline(Processes):
         self.binary = os.path.join(harness.ROOT, options.build, "bench",
                                    "baseline")
 
+    def data_folders(self):
+        return [os.path.join(self.dir, name)
+                for name in ("leader", "follower-1", "follower-2")]
+
     def start(self):
         pass
 
@@ -141,6 +160,15 @@ class Kafka(kafka_peer.KafkaPeer):
 
     def start(self):
         self.begin()
+
+    def stop_last(self):
+        self.processes[-1].terminate()
+        self.processes[-1].wait()
+
+    def start_last(self, has_new_disk):
+        if has_new_disk:
+            self.format(self.n - 1)
+        self.processes[-1] = self.spawn(self.n - 1)
 
     def stop(self):
         """A controlled shutdown of all brokers would wait for a quorum."""

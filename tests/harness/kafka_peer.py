@@ -47,10 +47,13 @@ class KafkaPeer:
         for i in range(self.n):
             with open(self.path(i), "w") as f:
                 f.write(self.properties(i))
-            run(self.java("kafka.tools.StorageTool", "format", "-t",
-                          "MkU3OEVBNTcwNTJENDM2Qg", "-c", self.path(i)))
+            self.format(i)
         self.formatted = time.monotonic()
         self.processes += map(self.spawn, range(self.n))
+
+    def format(self, i):
+        run(self.java("kafka.tools.StorageTool", "format", "-t",
+                      "MkU3OEVBNTcwNTJENDM2Qg", "-c", self.path(i)))
 
     def spawn(self, i, before_exec=die_with_parent):
         with open(self.path(i) + ".log", "wb") as log:

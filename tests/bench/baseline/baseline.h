@@ -25,8 +25,8 @@ void require(bool ok, const char *action);
 size_t send_some(int fd, const void *data, size_t size);
 size_t receive_some(int fd, void *data, size_t size);
 
-/* Creates and fills the file, unless an earlier run did. */
-int open_log(const char *path);
+/* Creates the folder and fills its file, unless an earlier run did. */
+int open_log(const char *folder);
 /* Each function stops its process with SIGSTOP once it is ready. After SIGCONT,
  * it runs until killed. A message has `size` bytes, and its acknowledgement is
  * one byte. */

@@ -5,11 +5,13 @@
 #include <linux/aio_abi.h>
 #include <poll.h>
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
 #include <sys/param.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -74,8 +76,11 @@ static char *allocate(size_t size)
 
 /* Fills the file through the page cache. On a virtual disk, a file that was
  * filled with direct writes was slower to overwrite. */
-int open_log(const char *path)
+int open_log(const char *folder)
 {
+    char path[64];
+    snprintf(path, sizeof path, "%s/log", folder);
+    require(mkdir(folder, 0700) == 0 || errno == EEXIST, "create a folder");
     int file = open(path, O_WRONLY | O_CREAT, 0600);
     require(file >= 0, "create a log file");
     char *filler = allocate(GROUP_BYTES);

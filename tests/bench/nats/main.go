@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"os"
 	"sort"
+	"strings"
 	"sync"
 	"time"
 
@@ -23,7 +24,8 @@ func fail(what string, err error) {
 }
 
 // One stream's share of the load; gives the latencies in microseconds.
-func publish(url, subject string, n, size, outstanding int, rate float64) []float64 {
+// With a duration, it ends after that time instead of after n messages.
+func publish(url, subject string, n, size, outstanding int, rate float64, duration time.Duration) []float64 {
 	nc, err := nats.Connect(url, nats.MaxReconnects(-1))
 	if err != nil {
 		fail("connect", err)
@@ -58,14 +60,12 @@ func publish(url, subject string, n, size, outstanding int, rate float64) []floa
 		close(done)
 	}()
 	begun := time.Now()
-	for i := 0; i < n; i++ {
-		if rate > 0 {
-			due := begun.Add(time.Duration(float64(i) / rate * 1e9))
-			if wait := time.Until(due); wait > 0 {
-				time.Sleep(wait)
-			}
-		}
+	for i := 0; (duration == 0 && i < n) || time.Since(begun) < duration; i++ {
 		at := time.Now()
+		if rate > 0 { // a latency counts from when the message was due
+			at = begun.Add(time.Duration(float64(i) / rate * 1e9))
+			time.Sleep(time.Until(at))
+		}
 		future, err := js.PublishAsync(subject, payload,
 			jetstream.WithStallWait(60*time.Second))
 		if err != nil {
@@ -86,7 +86,29 @@ func percentile(sorted []float64, p float64) float64 {
 	return sorted[at] / 1000
 }
 
-func makeStreams(url, prefix string, n, replicas int) {
+// leaderOf saves each message a hop, as Kafka's clients do. Server nI has the Ith URL.
+func leaderOf(urls, name string) string {
+	nc, err := nats.Connect(urls)
+	if err != nil {
+		fail("connect", err)
+	}
+	defer nc.Close()
+	js, err := jetstream.New(nc)
+	if err != nil {
+		fail("jetstream", err)
+	}
+	stream, err := js.Stream(context.Background(), name)
+	if err != nil {
+		fail("describe "+name, err)
+	}
+	var index int
+	if _, err = fmt.Sscanf(stream.CachedInfo().Cluster.Leader, "n%d", &index); err != nil {
+		fail("find the leader of "+name, err)
+	}
+	return strings.Split(urls, ",")[index]
+}
+
+func makeStreams(url, prefix string, n, replicas int, maxBytes int64) {
 	var nc *nats.Conn
 	var err error
 	for try := 0; try < 60; try++ { // the servers may still be starting
@@ -111,7 +133,7 @@ func makeStreams(url, prefix string, n, replicas int) {
 				10*time.Second)
 			_, err = js.CreateStream(ctx, jetstream.StreamConfig{
 				Name: name, Subjects: []string{name}, Replicas: replicas,
-				Storage: jetstream.FileStorage})
+				Storage: jetstream.FileStorage, MaxBytes: maxBytes})
 			cancel()
 			if err == nil {
 				break
@@ -133,9 +155,11 @@ func main() {
 	size := flag.Int("size", 1024, "bytes of a message")
 	outstanding := flag.Int("outstanding", 1000, "of all streams")
 	rate := flag.Float64("rate", 0, "messages a second, of all streams")
+	limit := flag.Int("seconds", 0, "publish for this long, instead of -n messages")
+	maxBytes := flag.Int64("max-bytes", -1, "retention of a new stream")
 	flag.Parse()
 	if *create {
-		makeStreams(*url, *prefix, *streams, 3)
+		makeStreams(*url, *prefix, *streams, 3, *maxBytes)
 		return
 	}
 	each := *outstanding / *streams
@@ -144,14 +168,18 @@ func main() {
 	}
 	var wait sync.WaitGroup
 	all := make([][]float64, *streams)
+	leaders := make([]string, *streams)
+	for i := range leaders {
+		leaders[i] = leaderOf(*url, fmt.Sprintf("%s-%d", *prefix, i))
+	}
 	begun := time.Now()
 	for i := 0; i < *streams; i++ {
 		wait.Add(1)
 		go func(i int) {
 			defer wait.Done()
 			subject := fmt.Sprintf("%s-%d", *prefix, i)
-			all[i] = publish(*url, subject, *n / *streams, *size, each,
-				*rate/float64(*streams))
+			all[i] = publish(leaders[i], subject, *n / *streams, *size, each,
+				*rate/float64(*streams), time.Duration(*limit)*time.Second)
 		}(i)
 	}
 	wait.Wait()

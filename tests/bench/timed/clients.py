@@ -19,6 +19,16 @@ def latencies(result):
     return {"p50": result["p50_ms"], "p99": result["p99_ms"], "p99.9": result["p99_9_ms"]}
 
 
+def as_acknowledged(measured):
+    return {"ack_p50": measured["p50"], "ack_p99": measured["p99"]}
+
+
+def as_messages(row):
+    """The size and rate of messages that each stand for a batch, or else for a record."""
+    size = row.batch or row.record_bytes
+    return size, row.rate * row.record_bytes // size
+
+
 def throughput(result, record_bytes=RECORD_BYTES):
     return {"mb": result["records_per_second"] * record_bytes / 1e6,
             "gb": result["records"] * record_bytes / 1e9, "records": result["records"]}
@@ -98,6 +108,8 @@ class Clients:
                               "--wait", GRACE_S), 10 * GRACE_S)
 
     def produce(self, cluster, topic, row, seconds):
+        if cluster.wire == "nats":
+            return self.nats(cluster, topic, row, seconds)
         if row.java:
             return self.java(cluster, topic, seconds)
         command = self.load_command("produce", cluster, topic, row, "--duration", seconds)
@@ -105,7 +117,8 @@ class Clients:
 
     def latency(self, cluster, topic, row, seconds):
         command = self.load_command("latency", cluster, topic, row, "-n", row.rate * seconds)
-        return latencies(run_json(command, seconds)["consumed"])
+        result = run_json(command, seconds)
+        return latencies(result["consumed"]) | as_acknowledged(latencies(result["acknowledged"]))
 
     def java(self, cluster, topic, seconds, codec="none"):
         records = min(JAVA_RECORDS_MAX, seconds * 1_000_000)
@@ -127,10 +140,19 @@ class Clients:
                 self.consumers.request("stop", GRACE_S)
 
     def baseline(self, system, row, seconds):
-        """A message stands for a batch. As many are in flight as with the pre-encoded client."""
+        """As many messages are in flight as the pre-encoded client has batches."""
+        size, rate = as_messages(row)
         result = run_json([system.binary, system.dir, PARTITIONS * CONNECTIONS, IN_FLIGHT,
-                           row.batch, seconds, 0], seconds)
-        produced = result["messages"] * row.batch
-        return {"mb": produced / result["seconds"] / 1e6, **latencies(result),
+                           size, seconds, rate], seconds)
+        produced = result["messages"] * size
+        return {"mb": produced / result["seconds"] / 1e6, "gb": produced / 1e9, **latencies(result),
                 "cpu": result["cpu_seconds"] / produced * 1e9,
                 "written": result["bytes_written"] / produced}
+
+    def nats(self, cluster, streams, row, seconds):
+        """A stream stands for a partition, with as many messages in flight as the baseline has."""
+        size, rate = as_messages(row)
+        return figures(run_json(
+            [self.driver.nats, "-url", cluster.url, "-stream", streams, "-streams", PARTITIONS,
+             "-seconds", seconds, "-size", size, "-rate", rate,
+             "-outstanding", PARTITIONS * CONNECTIONS * IN_FLIGHT], seconds), size)

@@ -10,12 +10,15 @@ RETENTION_BYTES = 16 << 20
 BACKLOG_AGE_S = 5
 S3_DELAY_MS = 30
 VOLUME_DELAY_US = 1200  # the loop device adds a little
+VOLUME_BYTES_PER_S, VOLUME_IOPS = 125_000_000, 3000
+QUIET_PARTITIONS, TRICKLE_RECORD_BYTES, TRICKLE_RATE = 3000, 200, 1500
 MANY_PARTITIONS, TAILING_CONSUMERS = 5000, 5
 PROCESSORS, TRANSACTION_PARTITIONS = 8, 3
 
 FLOTILLAS = ("flotilla", "other", "release")
 AT_DEFAULTS = (*FLOTILLAS, "kafka")
 BROKERS = (*AT_DEFAULTS, "kafka-sync")
+NATS = ("nats", "nats-sync")
 
 
 def retention(partition_bytes):
@@ -23,6 +26,7 @@ def retention(partition_bytes):
 
 
 RETAINED = retention(RETENTION_BYTES)
+NO_NAGLE = ("socket.nagle.disable=true",)
 
 
 @dataclass(frozen=True)
@@ -43,6 +47,8 @@ class Row:
     codec: str = "none"
     one_at_a_time: bool = False  # an idle cluster would take CPU time from the measured one
     topic_config: tuple = ()
+    volumes: bool = False  # each broker has its own volume, with a latency
+    capped: bool = False  # those also have a bandwidth and an IOPS limit
 
     @property
     def own_cluster(self):
@@ -57,15 +63,15 @@ class Row:
 
 
 ROWS = {row.name: row for row in (
-    Row("16k", "produce", (*BROKERS, "baseline"), batch=16 << 10),
-    Row("256k", "produce", batch=256 << 10),
+    Row("16k", "produce", (*BROKERS, "baseline", *NATS), batch=16 << 10),
+    Row("256k", "produce", (*BROKERS, *NATS), batch=256 << 10),
     Row("java", "produce", java=True),
-    Row("1k", "produce", batch=1 << 10),
+    Row("1k", "produce", (*BROKERS, *NATS), batch=1 << 10),
     # The default queue of 1 GB would take seconds to drain after the run.
     Row("librdkafka", "produce", rdkafka=("queue.buffering.max.kbytes=102400",)),
     Row("librdkafka-100", "produce", rdkafka=("queue.buffering.max.kbytes=102400",),
         record_bytes=100),
-    Row("latency", "latency", rate=5000, rdkafka=("socket.nagle.disable=true",)),
+    Row("latency", "latency", (*BROKERS, "baseline", *NATS), rate=5000, rdkafka=NO_NAGLE),
     Row("read", "read", batch=16 << 10),
     Row("transactions", "transactions"),
     Row("zstd", "compressed", AT_DEFAULTS, tls=True, codec="zstd"),
@@ -78,7 +84,14 @@ ROWS = {row.name: row for row in (
         part="tier"),
     Row("tier-s3", "tier_s3", ("flotilla", "other"), batch=16 << 10, new_cluster=True,
         part="tier"),
-    Row("volume", "volume", batch=16 << 10, part="production"),
+    Row("volume", "volume", batch=16 << 10, part="production", volumes=True),
+    Row("volume-latency", "latency", (*AT_DEFAULTS, "baseline"), rate=5000, rdkafka=NO_NAGLE,
+        part="production", volumes=True),
+    Row("volume-half", "half_loaded", (*FLOTILLAS, "baseline"), batch=16 << 10,
+        rate=VOLUME_BYTES_PER_S // 2 // RECORD_BYTES, part="production", volumes=True, capped=True),
+    Row("quiet", "quiet", AT_DEFAULTS, batch=TRICKLE_RECORD_BYTES, rate=TRICKLE_RATE,
+        record_bytes=TRICKLE_RECORD_BYTES, new_cluster=True, rounds=1, part="production",
+        volumes=True, capped=True),
     Row("tls", "tls", AT_DEFAULTS, batch=16 << 10, tls=True, part="production"),
     # Requests are at most as large as those of Kafka's Java producer.
     Row("partitions", "partitions", AT_DEFAULTS, batch=4 << 10, request_bytes=1 << 20,
@@ -131,6 +144,17 @@ def compressed_lines(codec):
             Line("… broker CPU time per GB read", codec, "read_cpu", " s"))
 
 
+def acknowledgement_lines(title, row):
+    return tuple(Line(title.format(name), row, f"ack_{name}", " ms") for name in ("p50", "p99"))
+
+
+def nats_lines(row):
+    ahead = tuple(Target(f"The rate of {name}", 1, name) for name in NATS)
+    return (Line(f"Produce in units of {ROWS[row].batch >> 10} KiB", row, "mb", " MB/s", ahead),
+            Line("… broker CPU time per GB", row, "cpu", " s"),
+            Line("… resident memory of the largest broker", row, "rss", " MB"))
+
+
 TRANSACTIONS = Line("Exactly-once transactions", "transactions", "rate", "/s", (KAFKAS_RATE,))
 START = Line("Start to first acknowledged record", "failover", "start", " s")
 KILL = Line("Longest pause in writes after `kill -9` of a broker", "failover", "pause", " s")
@@ -149,8 +173,9 @@ HEADLINES = (START, KILL, P99, JAVA, compressed_lines("zstd")[0], TRANSACTIONS, 
 TABLES = {
     "produce": (
         Line("Produce pre-encoded 16 KiB batches", "16k", "mb", " MB/s",
-             (Target("65% of the baseline", 0.65, "baseline"),)),
-        Line("… broker CPU time per GB", "16k", "cpu", " s"),
+             (Target("70% of the baseline", 0.7, "baseline"),)),
+        Line("… broker CPU time per GB", "16k", "cpu", " s",
+             (Target("At most 3 × the baseline", 3, "baseline", at_most=True),)),
         Line("… bytes written per byte", "16k", "written", ""),
         Line("Produce pre-encoded 256 KiB batches", "256k", "mb", " MB/s", (KAFKAS_RATE,)),
         Line("… p99 latency of each round", "256k", "p99", " ms",
@@ -204,13 +229,33 @@ TABLES = {
              (Target("At most 200 ms", 200, at_most=True),)),
     ),
     "latency": (Line("End-to-end p50 latency at 5,000 records/s", "latency", "p50", " ms"),
-                P99, START, KILL),
+                P99, *acknowledgement_lines("… {} until the acknowledgement", "latency"),
+                START, KILL),
+    "nats": (
+        *nats_lines("16k"), *nats_lines("256k"), *nats_lines("1k"),
+        *acknowledgement_lines("{} latency of acknowledgements at 5,000 records/s", "latency"),
+    ),
     "production": (
         Line("Slow volume: one 4 KiB write to the device", "volume", "device_ms", " ms"),
         Line("… p50 latency of single 64 KiB batches", "volume", "commit_p50", " ms"),
         Line("… produce 16 KiB batches", "volume", "mb", " MB/s",
              (Target("The rate of Kafka with fsync", 1, "kafka-sync"),)),
         Line("… p99 latency at that rate", "volume", "p99", " ms"),
+        Line("… end-to-end p50 latency at 5,000 records/s", "volume-latency", "p50", " ms"),
+        Line("… end-to-end p99 latency", "volume-latency", "p99", " ms"),
+        *acknowledgement_lines("… {} until the acknowledgement", "volume-latency"),
+        Line("Half of a volume's bandwidth: produce 16 KiB batches", "volume-half", "mb", " MB/s"),
+        Line("… p50 latency", "volume-half", "p50", " ms"),
+        Line("… p99 latency", "volume-half", "p99", " ms",
+             (Target("At most twice the baseline's", 2, "baseline", at_most=True),
+              Target("Under 40 ms", 40, at_most=True))),
+        Line("… bytes written per byte, on each volume", "volume-half", "written", "",
+             (Target("At most 1.2", 1.2, at_most=True),)),
+        Line("… writes to each volume", "volume-half", "writes", "/s"),
+        Line(f"{QUIET_PARTITIONS:,} quiet partitions: writes to each volume", "quiet", "writes",
+             "/s"),
+        Line("… restart a broker, until it is in sync", "quiet", "restart", " s"),
+        Line("… replace its disk, until it is in sync", "quiet", "replace", " s"),
         Line(f"{MANY_PARTITIONS:,} partitions: produce 4 KiB batches", "partitions", "mb", " MB/s"),
         Line("… delivered to the consumers", "partitions", "delivered_mb", " MB/s"),
         Line("… broker CPU time per GB", "partitions", "cpu", " s"),

@@ -18,10 +18,11 @@ def prepare(stack, cluster, row, build):
     """Changes a cluster that has not started. It must stop before the ExitStack ends."""
     if row.tls:
         cluster.use_tls()
-    if row.kind == "volume":
+    if row.volumes:
+        bandwidth, iops = (plan.VOLUME_BYTES_PER_S, plan.VOLUME_IOPS) if row.capped else (0, 0)
         for folder in cluster.data_folders():
             os.makedirs(os.path.dirname(folder), exist_ok=True)
-            os.symlink(stack.enter_context(volumes.volume(build)), folder)
+            os.symlink(stack.enter_context(volumes.volume(build, bandwidth, iops=iops)), folder)
 
 
 @contextlib.contextmanager
@@ -43,6 +44,20 @@ def on_volume(runs, cluster, row, seconds):
         commits = runs.clients.produce(cluster, topic, single, max(1, seconds // 2))
         return runs.clients.produce(cluster, topic, row, seconds) | {
             "device_ms": device_ms, "commit_p50": commits["p50"]}
+
+
+def half_loaded(runs, cluster, row, seconds):
+    """The device counts include the flush to segments that follows the run."""
+    if cluster.wire == "baseline":
+        with volumes.counting(cluster) as counts:
+            figures = runs.clients.baseline(cluster, row, seconds)
+    else:
+        topic = runs.full_topic(cluster)
+        with volumes.counting(cluster) as counts:
+            figures = runs.clients.produce(cluster, topic, row, seconds)
+            time.sleep(cluster.flush_delay)
+    return figures | {"written": counts["bytes"] / figures["gb"] / 1e9,
+                      "writes": counts["writes"] / seconds}
 
 
 def with_tls(runs, cluster, row, seconds):

@@ -30,6 +30,9 @@ class Results:
         values = [figures.get(figure) for figures in entry["rounds"]]
         return values + [None] * (entry["setup"]["rounds"] - len(values))
 
+    def has_succeeded(self, row, system):
+        return any(self.rows[row][system]["rounds"])
+
     def setups(self, rows, systems):
         return [self.rows[row][system]["setup"] for row in rows for system in systems
                 if system in self.rows.get(row, {})]

@@ -11,7 +11,7 @@ import harness
 import loads
 import rows as counted
 import systems
-from timed import clients, machine, plan, production, reader, tiered, traffic
+from timed import clients, machine, plan, production, quiet, reader, tiered, traffic
 
 RETENTION_CHECK_S = 5  # in both Flotilla and the benchmark's Kafka
 REPEATED_PASSES = 3  # of the reads whose starting state can be repeated
@@ -27,6 +27,9 @@ def has_replicas(cluster, topic):
 
 def finish_writes(cluster, topic):
     """Waits for the flush to segments and the next retention check, which belong to this run."""
+    if cluster.wire == "nats":
+        machine.wait_until_idle()
+        return
     deadline = time.monotonic() + RETENTION_CHECK_S
     with reader.Reader(cluster, topic) as log:
         starts = log.offsets(reader.EARLIEST).items()
@@ -89,6 +92,11 @@ class Runs:
 
     def full_topic(self, cluster):
         """The topic of all produce runs. Retention has deleted a segment of every partition."""
+        if cluster not in self.full_topics and cluster.wire == "nats":
+            # A stream keeps as much as a partition does on average.
+            limit = plan.RETENTION_BYTES + plan.SEGMENT_BYTES // 2
+            self.full_topics[cluster] = self.driver.make_topic(cluster, plan.PARTITIONS,
+                                                               (f"-max-bytes={limit}",))
         if cluster not in self.full_topics:
             topic = self.new_topic(cluster, plan.RETAINED)
             size = plan.PARTITIONS * (plan.SEGMENT_BYTES + 2 * plan.RETENTION_BYTES)
@@ -108,7 +116,7 @@ class Runs:
             return getattr(self, row.kind)(cluster, row, seconds // 2)
         if cluster.wire == "baseline":
             return self.clients.baseline(cluster, row, 1)
-        if row.kind == "produce":
+        if row.kind == "produce" or cluster.wire == "nats":
             return self.clients.produce(cluster, self.full_topic(cluster), row, seconds)
         with self.temporary_topic(cluster) as topic:
             if row.kind == "latency":
@@ -135,8 +143,13 @@ class Runs:
         return figures | {"cpu": (after.cpu - before.cpu) / gb,
                           "written": (after.written - before.written) / gb / 1e9}
 
-    def latency(self, cluster, row):
-        seconds = plan.latency_seconds(self.options.seconds)
+    def latency(self, cluster, row, seconds=0):
+        seconds = self.production_seconds(seconds)
+        if cluster.wire == "baseline":
+            return clients.as_acknowledged(self.clients.baseline(cluster, row, seconds))
+        if cluster.wire == "nats":
+            streams = self.full_topic(cluster)
+            return clients.as_acknowledged(self.clients.nats(cluster, streams, row, seconds))
         with self.temporary_topic(cluster) as topic:
             return self.clients.latency(cluster, topic, row, seconds)
 
@@ -179,6 +192,12 @@ class Runs:
 
     def volume(self, cluster, row, seconds=0):
         return production.on_volume(self, cluster, row, self.production_seconds(seconds))
+
+    def half_loaded(self, cluster, row, seconds=0):
+        return production.half_loaded(self, cluster, row, seconds or self.options.seconds)
+
+    def quiet(self, cluster, row):
+        return quiet.measure(self, cluster, row, 3 * self.options.seconds)
 
     def partitions(self, cluster, row, seconds=0):
         return production.with_many_partitions(self, cluster, row, self.production_seconds(seconds))

@@ -10,9 +10,12 @@ import harness
 from timed import chart, plan
 
 TITLES = {"flotilla": "Flotilla", "other": "Other build", "release": "Earlier release",
-          "kafka": "Apache Kafka", "kafka-sync": "Kafka with fsync", "baseline": "Baseline"}
-PUBLISHED = ("flotilla", "kafka", "baseline")
-PUBLISHED_IN_PRODUCTION = ("flotilla", "kafka", "kafka-sync")
+          "kafka": "Apache Kafka", "kafka-sync": "Kafka with fsync", "baseline": "Baseline",
+          "nats": "NATS JetStream", "nats-sync": "NATS with fsync"}
+BESIDE_KAFKA = ("flotilla", "kafka", "baseline")
+BESIDE_NATS = ("flotilla", *plan.NATS)
+PUBLISHED = (*BESIDE_KAFKA, *plan.NATS)
+PUBLISHED_IN_PRODUCTION = ("flotilla", "kafka", "kafka-sync", "baseline")
 PARTS = ("main", "tier", "production")
 CHART = "docs/images/benchmark.svg"
 
@@ -35,7 +38,7 @@ def shown(results, line, system):
 def cell(results, line, system):
     rounds = results.values(line.row, system, line.figure)
     if not (values := shown(results, line, system)):
-        return "failed" if rounds else ""
+        return "failed" if rounds and not results.has_succeeded(line.row, system) else ""
     text = " / ".join(number(value, line.unit) for value in values) + line.unit
     if None in rounds:
         text += f" ({len(rounds) - rounds.count(None)} of {len(rounds)} rounds)"
@@ -158,9 +161,10 @@ def publish(results):
     harness.expect(not all(missing.values()), f"measure these rows before publishing: {absent}")
     readme, page, other, texts = {}, {}, {}, {}
     if not missing["main"]:
-        page = {name: table(results, lines, PUBLISHED, targets=False)
+        page = {name: table(results, lines, BESIDE_NATS if name == "nats" else BESIDE_KAFKA,
+                            targets=False)
                 for name, lines in plan.TABLES.items() if name not in PARTS}
-        readme["headlines"] = table(results, plan.HEADLINES, PUBLISHED, targets=False)
+        readme["headlines"] = table(results, plan.HEADLINES, BESIDE_KAFKA, targets=False)
         readme["method"] = page["method"] = method(results, row_names("main"))
         texts[Path(harness.ROOT, CHART)] = headline_chart(results)
     if not missing["tier"]:

@@ -56,11 +56,31 @@ def volume(build, bandwidth=0, size=VOLUME_BYTES, iops=0):
         yield mounted / "data"
 
 
+def device_counters(folder):
+    number = os.stat(folder).st_dev
+    stat = Path(f"/sys/dev/block/{os.major(number)}:{os.minor(number)}/stat")
+    return [int(field) for field in stat.read_text().split()]
+
+
 def transferred(folder):
     """The bytes that the folder's device has read and written."""
-    number = os.stat(folder).st_dev
-    fields = Path(f"/sys/dev/block/{os.major(number)}:{os.minor(number)}/stat").read_text().split()
-    return int(fields[2]) * SECTOR_BYTES, int(fields[6]) * SECTOR_BYTES
+    counters = device_counters(folder)
+    return counters[2] * SECTOR_BYTES, counters[6] * SECTOR_BYTES
+
+
+@contextlib.contextmanager
+def counting(cluster):
+    """Yields figures that will have the mean writes and written bytes of the brokers' volumes."""
+
+    def means():
+        os.sync()
+        counters = [device_counters(folder) for folder in cluster.data_folders()]
+        return {"writes": statistics.mean(c[4] for c in counters),
+                "bytes": statistics.mean(c[6] for c in counters) * SECTOR_BYTES}
+
+    before, figures = means(), {}
+    yield figures
+    figures |= {name: count - before[name] for name, count in means().items()}
 
 
 def write_latency_ms(folder):
