@@ -11,7 +11,7 @@ from timed.plan import MANY_PARTITIONS, PARTITIONS, RECORD_BYTES, TAILING_CONSUM
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 GRACE_S = 60
-CONNECTIONS, IN_FLIGHT = 2, 5
+IN_FLIGHT = 5
 JAVA_RECORDS_MAX = 50_000_000  # the Java producer keeps every record's latency in its heap
 
 
@@ -95,8 +95,8 @@ class Clients:
         command = self.command(verb, cluster, topic, "-s", row.record_bytes, "-r", row.rate,
                                *options)
         if row.batch:
-            command += ["--pre-encoded", "--batch-size", row.batch, "--connections", CONNECTIONS,
-                        "--in-flight", IN_FLIGHT]
+            command += ["--pre-encoded", "--batch-size", row.batch,
+                        "--connections", row.connections, "--in-flight", IN_FLIGHT]
         if row.request_bytes:
             command += ["--max-request-size", row.request_bytes]
         return [*command, *(f"-X{setting}" for setting in row.rdkafka)]
@@ -142,7 +142,7 @@ class Clients:
     def baseline(self, system, row, seconds):
         """As many messages are in flight as the pre-encoded client has batches."""
         size, rate = as_messages(row)
-        result = run_json([system.binary, system.dir, PARTITIONS * CONNECTIONS, IN_FLIGHT,
+        result = run_json([system.binary, system.dir, PARTITIONS * row.connections, IN_FLIGHT,
                            size, seconds, rate], seconds)
         produced = result["messages"] * size
         return {"mb": produced / result["seconds"] / 1e6, "gb": produced / 1e9, **latencies(result),
@@ -155,4 +155,4 @@ class Clients:
         return figures(run_json(
             [self.driver.nats, "-url", cluster.url, "-stream", streams, "-streams", PARTITIONS,
              "-seconds", seconds, "-size", size, "-rate", rate,
-             "-outstanding", PARTITIONS * CONNECTIONS * IN_FLIGHT], seconds), size)
+             "-outstanding", PARTITIONS * row.connections * IN_FLIGHT], seconds), size)

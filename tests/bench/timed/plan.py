@@ -47,6 +47,7 @@ class Row:
     codec: str = "none"
     one_at_a_time: bool = False  # an idle cluster would take CPU time from the measured one
     topic_config: tuple = ()
+    connections: int = 2  # of the pre-encoded client, to each broker
     volumes: bool = False  # each broker has its own volume, with a latency
     capped: bool = False  # those also have a bandwidth and an IOPS limit
 
@@ -87,7 +88,8 @@ ROWS = {row.name: row for row in (
     Row("volume", "volume", batch=16 << 10, part="production", volumes=True),
     Row("volume-latency", "latency", (*AT_DEFAULTS, "baseline"), rate=5000, rdkafka=NO_NAGLE,
         part="production", volumes=True),
-    Row("volume-half", "half_loaded", (*FLOTILLAS, "baseline"), batch=16 << 10,
+    # With fewer connections, the limit on requests in flight would hold the client back.
+    Row("volume-half", "half_loaded", (*FLOTILLAS, "baseline"), batch=16 << 10, connections=5,
         rate=VOLUME_BYTES_PER_S // 2 // RECORD_BYTES, part="production", volumes=True, capped=True),
     Row("quiet", "quiet", AT_DEFAULTS, batch=TRICKLE_RECORD_BYTES, rate=TRICKLE_RATE,
         record_bytes=TRICKLE_RECORD_BYTES, new_cluster=True, rounds=1, part="production",
