@@ -38,7 +38,8 @@ void follower_pace_on_match(const struct group *g, struct group_peer *peer)
     uint64_t pause_ms = wal_pacing_pause_ms(wait_ms(g, peer));
     /* The pause begins when the follower also has the batches behind it. */
     if (pause_ms == 0 || peer->match >= g->raft.commit_index) {
-        bool pauses = wal_pacing_is_overloaded(&g->host->waiters.pacing, now);
+        bool pauses = wal_pacing_is_overloaded(&g->host->waiters.pacing,
+                                               env_now_ms(g->host->env));
         peer->pace = (struct follower_pace){.paused_until_ms =
                                                 pauses ? now + pause_ms : 0};
     }

@@ -215,6 +215,8 @@ void group_view(const struct group *group, uint64_t index,
 /* The newest configuration at or below `index`, from window or settled. */
 void group_config_at(const struct group *group, uint64_t index,
                      struct group_config *out);
+/* Runs ahead of env_now_ms, so that a time of 0 is long ago. Never compare the
+ * two. */
 uint64_t group_now(const struct group *group);
 
 /* ---- group_run.c --------------------------------------------------------- */

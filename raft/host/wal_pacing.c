@@ -120,6 +120,7 @@ void wal_pacing_note_held(struct wal_pacing *p, uint64_t now_ms)
 
 uint32_t wal_pacing_held_ms(const struct wal_pacing *p, uint64_t now_ms)
 {
+    ASSERT(now_ms >= p->held_last_ms); /* all callers use one clock */
     uint64_t ms = p->held_last_ms - p->held_since_ms;
     return now_ms > p->held_last_ms + HELD_GAP_MS ? 0
            : ms < HELD_MS_MAX                     ? (uint32_t)ms

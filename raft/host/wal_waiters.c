@@ -126,19 +126,21 @@ static bool buffer_is_short(const struct raft_host *host)
  * more for a faulty follower, since their own disks are then no longer busy. */
 static bool waits_for_follower(const struct group *g)
 {
-    return wal_pacing_is_busy(&g->host->waiters.pacing, group_now(g)) &&
+    return wal_pacing_is_busy(&g->host->waiters.pacing,
+                              env_now_ms(g->host->env)) &&
            follower_pace_is_late(g);
 }
 
 bool group_admits_heavy(struct group *g, uint64_t size)
 {
     struct wal_waiters *w = &g->host->waiters;
+    uint64_t now = env_now_ms(g->host->env);
 
     w->heavy_waits =
-        w->heavy_waits || !wal_pacing_admits(&w->pacing, size, group_now(g));
+        w->heavy_waits || !wal_pacing_admits(&w->pacing, size, now);
     if (!w->heavy_waits && !buffer_is_short(g->host) && !waits_for_follower(g))
         return true;
-    wal_pacing_note_held(&w->pacing, group_now(g));
+    wal_pacing_note_held(&w->pacing, now);
     return false;
 }
 

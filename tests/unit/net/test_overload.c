@@ -9,6 +9,7 @@
 #include "broker/broker_impl.h"
 #include "broker/shard/shard.h"
 #include "partition/record/batch.h"
+#include "raft/host/stats.h"
 #include "schema/apis.h"
 #include "schema/produce.h"
 #include "tests/unit/support/unit_broker.h"
@@ -46,7 +47,8 @@ static struct arena arena;
 static struct unit_broker units[BROKERS];
 static int leaders[PARTITIONS];
 static struct iovec frames[2][PARTITIONS]; /* heavy and light */
-static bool is_over;
+static uint64_t seed = 1;
+static bool is_over, leaders_may_move;
 static size_t socket_bytes = 256 << 10;
 static unsigned first_disk_percent = 100; /* of the others' rate */
 static struct {
@@ -126,7 +128,8 @@ static void count_response(struct producer *p, const uint8_t *body, size_t size)
     seen.unanswered--;
     seen.acknowledged += error == KAFKA_NONE;
     seen.timed_out += error == KAFKA_REQUEST_TIMED_OUT;
-    ck_assert_msg(error == KAFKA_NONE || error == KAFKA_REQUEST_TIMED_OUT,
+    ck_assert_msg(error == KAFKA_NONE || error == KAFKA_REQUEST_TIMED_OUT ||
+                      leaders_may_move,
                   "error %d", error);
     if (error == KAFKA_NONE && !p->is_light && !is_over) {
         seen.heavy_bytes += frames[0][0].iov_len;
@@ -199,7 +202,7 @@ static void on_log(void *arg, struct sim_node *node, const char *line)
 
 static void begin(const struct load *load, const char *settings)
 {
-    sim = sim_new(1);
+    sim = sim_new(seed);
     sim_set_verbose(sim, getenv("SIM_VERBOSE") != NULL);
     assert_set_thorough(false);
     sim_net_window(sim, socket_bytes);
@@ -244,23 +247,32 @@ static bool all_are_answered(void *arg)
     return seen.unanswered == 0;
 }
 
-/* Returns the heavy producers' throughput, in percent of a disk's rate. */
-static int overload(const struct load *load, const char *settings)
+static void start_load(const struct load *load)
 {
-    uint64_t rate = (uint64_t)load->disk_mb_s << 20, written = 0;
-    begin(load, settings);
-    struct sim_node *host = sim_node_add(sim, "clients", 1);
-    sim_node_start(host, NULL, NULL);
+    uint64_t rate = (uint64_t)load->disk_mb_s << 20;
+    static struct sim_node *host;
+    if (host == NULL) {
+        host = sim_node_add(sim, "clients", 1);
+        sim_node_start(host, NULL, NULL);
+    }
     sim_on_log(sim, on_log, NULL);
     for (int i = 0; i < BROKERS; i++) {
         sim_disk_bandwidth(units[i].node,
                            i > 0 ? rate : rate / 100 * first_disk_percent);
     }
-    uint64_t terms = sum_of_terms();
     for (int i = 0; i < load->producers; i++) {
         producer_start(host, load->in_flight, false);
     }
     producer_start(host, 1, true);
+}
+
+/* Returns the heavy producers' throughput, in percent of a disk's rate. */
+static int overload(const struct load *load, const char *settings)
+{
+    uint64_t rate = (uint64_t)load->disk_mb_s << 20, written = 0;
+    begin(load, settings);
+    uint64_t terms = sum_of_terms();
+    start_load(load);
     sim_run_for(sim, (uint64_t)load->seconds * SIM_S);
     is_over = true;
     ck_assert(sim_run_while_not(sim, all_are_answered, NULL, 300 * SIM_S));
@@ -273,6 +285,11 @@ static int overload(const struct load *load, const char *settings)
     ck_assert_uint_eq(sum_of_terms(), terms);
     ck_assert_int_eq(seen.transfers, 0);
     ck_assert_int_eq(seen.warnings, 0);
+    /* A past overload must not excuse a later fault. */
+    for (int i = 0; i < BROKERS; i++) {
+        const struct broker_shard *s = broker_shard(units[i].broker, 0);
+        ck_assert_uint_eq(raft_host_sample_held(s->host), 0);
+    }
     return (int)(100 * seen.heavy_bytes / rate / (unsigned)load->seconds);
 }
 
@@ -325,8 +342,44 @@ START_TEST(test_overload__a_slightly_slower_follower_keeps_up)
 {
     const struct load load = {2, 20, 12, 200000, 8, 30000, 50};
     first_disk_percent = 93;
+    seed = (uint64_t)_i;
     ck_assert_int_ge(overload(&load, ""), 75);
     ck_assert_uint_le(seen.light_ms, 2000);
+}
+END_TEST
+
+static bool first_leads_nothing(void *arg)
+{
+    (void)arg;
+    for (int32_t i = 0; i < PARTITIONS; i++) {
+        if (partition_role(replica(1, i)).leader <= 1) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* During the overload, a write may take seconds without a fault. */
+START_TEST(test_overload__does_not_hide_a_hung_disk)
+{
+    const struct load load = {2, 20, 12, 200000, 8, 30000, 15};
+    const bool is_later = _i == 1;
+    begin(&load, "");
+    start_load(&load);
+    sim_run_for(sim, (uint64_t)load.seconds * SIM_S);
+    if (is_later) {
+        is_over = true;
+        ck_assert(sim_run_while_not(sim, all_are_answered, NULL, 60 * SIM_S));
+        sim_run_for(sim, 20 * SIM_S);
+        is_over = false;
+        start_load(&(struct load){.disk_mb_s = load.disk_mb_s});
+    }
+    leaders_may_move = true;
+    uint64_t hung_ns = sim_now_ns(sim);
+    sim_disk_stall(units[0].node, hung_ns + 600 * SIM_S);
+    ck_assert(sim_run_while_not(sim, first_leads_nothing, NULL, 60 * SIM_S));
+    ck_assert_uint_le((sim_now_ns(sim) - hung_ns) / SIM_MS,
+                      is_later ? 3000 : 15000);
 }
 END_TEST
 
@@ -349,7 +402,9 @@ int main(void)
                         3);
     tcase_add_test(
         c, test_overload__the_wait_in_the_sockets_counts_for_the_timeout);
-    tcase_add_test(c, test_overload__a_slightly_slower_follower_keeps_up);
+    tcase_add_loop_test(c, test_overload__a_slightly_slower_follower_keeps_up,
+                        1, 4);
+    tcase_add_loop_test(c, test_overload__does_not_hide_a_hung_disk, 0, 2);
     tcase_add_test(c, test_overload__scarce_memory_closes_no_connection);
     suite_add_tcase(suite, c);
     SRunner *runner = srunner_create(suite);
