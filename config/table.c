@@ -1565,7 +1565,8 @@ const struct config_key config_broker_table[] = {
         "short of bandwidth. If false, wal.apart.bytes alone decides."),
     STATIC("wal.apart.bytes", INT, "49152", 8192, INT32_MAX, NULL,
         "When a partition has at least this many bytes to write at once, they "
-        "can bypass the write-ahead log and are written only to its segment."),
+        "can bypass the write-ahead log and are written only to its segment. "
+        "A third of it suffices while the disk is short of bandwidth."),
     STATIC("wal.bytes.max", LONG, "1073741824", 4194304, INT64_MAX, NULL,
         "Maximum total size of the write-ahead log, per shard."),
     STATIC("wal.file.bytes", LONG, "67108864", 1048576, INT64_MAX, NULL,

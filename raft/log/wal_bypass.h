@@ -72,6 +72,7 @@ struct wal_round {
     uint32_t n_runs;
     /* The runs are fsynced before the WAL, so recovery need not verify them. */
     bool runs_first;
+    uint64_t runs_ns;      /* how long it took to write them */
     uint32_t image_length; /* 0 until the runs are written */
     uint32_t image_crc;
     /* The WAL space that this round saves is left unused. That bounds the
@@ -97,6 +98,12 @@ struct wal_bypass {
 static inline uint32_t wal_bypass_flushes(const struct wal_bypass *b)
 {
     return b->round.n_flushes;
+}
+
+/* How long the round's runs took, once they are written; 0 without a round. */
+static inline uint64_t wal_bypass_runs_ns(const struct wal_bypass *b)
+{
+    return b->round.runs_ns;
 }
 
 /* The WAL bytes that the planned round saves. */

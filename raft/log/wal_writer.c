@@ -381,12 +381,14 @@ static void write_complete(struct wal *wal)
         (3 * w->recent_write_ns + now_ns - w->submitted_ns) / 4;
     w->prev_crc = w->work_crc;
     w->prev_position = w->queue->position;
+    uint64_t runs_ns = wal_bypass_runs_ns(&wal->bypass);
     write_retire(wal);
     struct bypass_sample sample = {
         .now_ns = now_ns,
         .bytes = w->bytes_written + w->bytes_bypassed - bytes_before,
         .receipt_ns = wal_receipts_write_ns(&wal->receipts),
-        .logged_ns = w->work_logged_ns};
+        .logged_ns = w->work_logged_ns,
+        .runs_ns = runs_ns};
     wal_bypass_observe(&wal->bypass, &sample);
     wal_fill_note_write(wal, ns, sample.bytes);
     io_note_commit(wal->options.io, w->work_ended_ns, ns, sample.bytes);

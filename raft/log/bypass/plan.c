@@ -239,11 +239,14 @@ static uint32_t group_at(const struct wal *wal, uint32_t at, uint64_t *bytes)
 static uint64_t run_bytes_min(const struct wal *wal)
 {
     uint64_t configured = wal->options.bypass_bytes, n_groups = 0, bytes;
+    uint64_t least = wal->bypass.is_adaptive
+                         ? bypass_rule_run_bytes(&wal->bypass.rule, configured)
+                         : configured;
     for (uint32_t at = 0; at < wal->bypass.round.n_entries; n_groups++) {
         at += group_at(wal, at, &bytes);
     }
     bytes = wal_min(configured * n_groups / ROUND_GROUPS_FEW, RUN_BYTES_ALWAYS);
-    return bytes > configured ? bytes : configured;
+    return bytes > least ? bytes : least;
 }
 
 /* Copies the round's candidates, sorted by group. False: too few would bypass

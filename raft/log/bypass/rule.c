@@ -27,6 +27,13 @@
 #define SCARCE_WINDOWS 4
 #define BACKOFF_MAX 4
 #define SCARCE_NS_MAX (60000 * NS_PER_MS)
+/* Writing everything twice would not fit if the runs take this part of a
+ * window's time. That postpones the next measurement, up to a limit. */
+#define WINDOW_TRANSFER_PART 3
+#define POSTPONED_NS (10000 * NS_PER_MS)
+#define POSTPONED_NS_MAX (600000 * NS_PER_MS)
+/* Scarce bandwidth is worth more requests. */
+#define SCARCE_RUN_PART 3
 
 /* Returns UINT64_MAX before the first sample. */
 static uint64_t latency_ns(const struct bypass_rule *rule)
@@ -50,17 +57,29 @@ static bool logging_is_slow(const struct bypass_rule *rule, uint64_t window_ns)
            ns / (w->n_logged - 1) / ROUND_WAITS > latency_ns(rule);
 }
 
+static void postpone_measurement(struct bypass_rule *rule, uint64_t now_ns)
+{
+    const struct bypass_window *w = &rule->window;
+    if (w->transfer_ns >= (now_ns - w->start_ns) / WINDOW_TRANSFER_PART &&
+        now_ns < rule->scarce_since_ns + POSTPONED_NS_MAX &&
+        rule->scarce_until_ns < now_ns + POSTPONED_NS) {
+        rule->scarce_until_ns = now_ns + POSTPONED_NS;
+    }
+}
+
 static void decide(struct bypass_rule *rule, uint64_t now_ns)
 {
     uint64_t window_ns = now_ns - rule->window.start_ns;
     uint64_t bytes_per_s = rule->window.bytes * 1000 / (window_ns / NS_PER_MS);
     if (rule->bandwidth_is_scarce) {
+        postpone_measurement(rule, now_ns);
         rule->bandwidth_is_scarce = now_ns < rule->scarce_until_ns &&
                                     bytes_per_s >= rule->scarce_bytes_per_s / 2;
     } else if (logging_is_slow(rule, window_ns)) {
         uint64_t ns = (SCARCE_WINDOWS * window_ns) << rule->backoff;
         rule->bandwidth_is_scarce = true;
         rule->scarce_bytes_per_s = bytes_per_s;
+        rule->scarce_since_ns = now_ns;
         rule->scarce_until_ns =
             now_ns + (ns < SCARCE_NS_MAX ? ns : SCARCE_NS_MAX);
         rule->backoff += rule->backoff < BACKOFF_MAX;
@@ -102,6 +121,9 @@ void bypass_rule_observe(struct bypass_rule *rule,
         *lowest = receipt_ns;
     }
     window_add(w, sample);
+    if (sample->runs_ns > latency_ns(rule)) {
+        w->transfer_ns += sample->runs_ns - latency_ns(rule);
+    }
     if (w->n_writes >= WINDOW_WRITES &&
         sample->now_ns - w->start_ns >= WINDOW_NS) {
         decide(rule, sample->now_ns);
@@ -113,4 +135,11 @@ bool bypass_rule_allows(const struct bypass_rule *rule, uint32_t n_flushes)
 {
     return rule->bandwidth_is_scarce || n_flushes >= BACKLOG_FLUSHES ||
            latency_ns(rule) < FAST_LATENCY_NS;
+}
+
+uint64_t bypass_rule_run_bytes(const struct bypass_rule *rule,
+                               uint64_t configured)
+{
+    return rule->bandwidth_is_scarce ? configured / SCARCE_RUN_PART
+                                     : configured;
 }

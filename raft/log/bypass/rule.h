@@ -9,10 +9,11 @@
  * - bandwidth is scarce: logged flushes spend more time on their bytes than the
  *   extra waits would take.
  *
- * Bandwidth is measured on logged flushes only. Rounds take longer and so grow
- * larger, which would always justify the next round. Bandwidth stops counting
- * as scarce when the write rate halves, and after a while in any case, so that
- * it is measured again.
+ * Only logged flushes can make bandwidth count as scarce. Rounds take longer
+ * and so grow larger, which would always justify the next round. That ends when
+ * the write rate halves, and after a while in any case, so that it is measured
+ * again. A measurement delays commits, so it is rare while the runs alone keep
+ * the device busy.
  *
  * Pure: the caller supplies the times. A zeroed struct is ready for use. */
 #ifndef RAFT_LOG_BYPASS_RULE_H
@@ -32,6 +33,7 @@ struct bypass_sample {
     /* The duration of a logged flush and of the receipt after it. 0 for a
      * round, and for a small flush that is written with its receipt. */
     uint64_t logged_ns;
+    uint64_t runs_ns; /* how long a round wrote its runs, without the fsyncs */
 };
 
 /* The samples since the last decision. */
@@ -39,6 +41,7 @@ struct bypass_window {
     uint64_t start_ns, bytes;
     uint32_t n_writes, n_logged;
     uint64_t logged_ns, logged_max_ns;
+    uint64_t transfer_ns; /* of runs, without the device's latency */
 };
 
 struct bypass_rule {
@@ -47,7 +50,7 @@ struct bypass_rule {
     uint64_t receipt_min_ns[BYPASS_LATENCY_WINDOWS];
     bool bandwidth_is_scarce;
     uint64_t scarce_bytes_per_s; /* the write rate at which it became scarce */
-    uint64_t scarce_until_ns;
+    uint64_t scarce_since_ns, scarce_until_ns;
     unsigned backoff; /* each step doubles the time until it is measured */
 };
 
@@ -56,5 +59,8 @@ void bypass_rule_observe(struct bypass_rule *rule,
 /* Whether a round that replaces `n_flushes` queued flushes should bypass the
  * WAL. */
 bool bypass_rule_allows(const struct bypass_rule *rule, uint32_t n_flushes);
+/* The least bytes of a run, if `configured` is that with spare bandwidth. */
+uint64_t bypass_rule_run_bytes(const struct bypass_rule *rule,
+                               uint64_t configured);
 
 #endif

@@ -293,7 +293,9 @@ struct wal_round_result wal_bypass_write(struct wal *wal,
     /* Write the runs to the segments, unless this is a retry and they are
      * already written. */
     if (b->round.image_length == 0) {
+        uint64_t start_ns = env_now_ns(wal->env);
         written = runs_write(&batch, &b->round);
+        b->round.runs_ns = env_now_ns(wal->env) - start_ns;
         combined_flush_build(wal, first);
     }
     if (written == ERR_OK) {

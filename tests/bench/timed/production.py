@@ -10,6 +10,7 @@ import loads
 from timed import machine, plan, traffic, volumes
 
 COMMIT_BYTES, COMMITS_PER_S = 64 << 10, 40
+HALF_LOAD_WARM_UP_S = 3  # a broker first has to notice that bandwidth is scarce
 QUOTA = "producer_byte_rate"
 QUOTA_BYTES_PER_S = 10**10
 
@@ -49,10 +50,13 @@ def on_volume(runs, cluster, row, seconds):
 def half_loaded(runs, cluster, row, seconds):
     """The device counts include the flush to segments that follows the run."""
     if cluster.wire == "baseline":
+        runs.clients.baseline(cluster, row, 1)  # fills its files
         with volumes.counting(cluster) as counts:
             figures = runs.clients.baseline(cluster, row, seconds)
     else:
+        # A growing topic would need new memory, which slows a virtual machine's volumes.
         topic = runs.full_topic(cluster)
+        runs.clients.produce(cluster, topic, row, HALF_LOAD_WARM_UP_S)
         with volumes.counting(cluster) as counts:
             figures = runs.clients.produce(cluster, topic, row, seconds)
             time.sleep(cluster.flush_delay)

@@ -37,6 +37,7 @@ static double write_once(double *bypassed)
     double device_bytes = bytes * m.shards * (bypasses ? 1 : 2);
     double ms = (bypasses ? 6 : 2) * m.latency_ms + m.stall_ms +
                 device_bytes / (m.device_mb_per_s * 1000);
+    double runs_ms = m.latency_ms + device_bytes / (m.device_mb_per_s * 1000);
     m.stall_ms = 0;
     m.now_ms += ms;
     m.queued += m.load_mb_per_s * 1000 * ms - bytes;
@@ -44,7 +45,8 @@ static double write_once(double *bypassed)
         .now_ns = (uint64_t)(m.now_ms * MS),
         .bytes = (uint64_t)bytes,
         .receipt_ns = (uint64_t)(m.latency_ms * MS),
-        .logged_ns = bypasses ? 0 : (uint64_t)(ms * MS)};
+        .logged_ns = bypasses ? 0 : (uint64_t)(ms * MS),
+        .runs_ns = bypasses ? (uint64_t)(runs_ms * MS) : 0};
     bypass_rule_observe(&m.rule, &sample);
     *bypassed += bypasses ? bytes : 0;
     return bytes;
@@ -81,6 +83,19 @@ START_TEST(test_rule__scarce_bandwidth_bypasses)
     run_s(40);
     ck_assert_int_ge(run_s(300), 97);
     ck_assert(m.queued < 4 * MIB);
+}
+END_TEST
+
+/* Each measurement would overload the device, and delay the commits. */
+START_TEST(test_rule__a_half_loaded_device_is_rarely_measured)
+{
+    begin(1, 125, 62.5);
+    run_s(2);
+    for (int s = 0; s < 590; s++) {
+        ck_assert_int_eq(run_s(1), 100);
+    }
+    ck_assert_uint_eq(bypass_rule_run_bytes(&m.rule, 48 << 10), 16 << 10);
+    ck_assert_int_lt(run_s(30), 100);
 }
 END_TEST
 
@@ -179,6 +194,7 @@ int main(void)
         tc, test_rule__a_slow_device_with_spare_bandwidth_never_bypasses, 0, 2);
     tcase_add_loop_test(tc, test_rule__scarce_bandwidth_bypasses, 0, 2);
     tcase_add_test(tc, test_rule__a_very_slow_device_is_measured_less_often);
+    tcase_add_test(tc, test_rule__a_half_loaded_device_is_rarely_measured);
     tcase_add_test(tc, test_rule__an_uneven_load_keeps_bypassing);
     tcase_add_test(tc, test_rule__a_backlog_bypasses);
     tcase_add_test(tc, test_rule__follows_the_load);
