@@ -166,6 +166,7 @@ class UpgradeTest(KillTest):
                                      "-o", "json", binary=binary))
         for row in [group] + group["offsets"]:
             row.pop("seconds", None)  # the lag in seconds grows while nobody reads
+        group.pop("coordinator", None)  # an election may choose any replica
         seen["group"] = group
         return seen
 
