@@ -5,6 +5,7 @@
 #include "broker/shard/shard_loads.h"
 #include "metadata/placement/force_recover.h"
 #include "metadata/registry/registry_topic.h"
+#include "raft/recovery/divergence.h"
 #include "raft/recovery/unusable.h"
 
 static bool reaches_all_replicas(const struct broker_shard *s,
@@ -68,7 +69,8 @@ enum kafka_error shard_salvage(struct broker_shard *s,
     if (p != NULL) {
         partition_salvage(p, mode);
     } else if (g != NULL && shard_is_corrupt(s, id) && mode > SALVAGE_EXACT) {
-        if ((mode == SALVAGE_DROP && !group_accept_loss(g)) ||
+        if ((mode == SALVAGE_DROP &&
+             (!group_accept_loss(g) || raft_host_awaits_checkpoint(s->host))) ||
             shard_partition_reopen(s, topic, id->partition, mode) != ERR_OK) {
             return KAFKA_REQUEST_TIMED_OUT;
         }

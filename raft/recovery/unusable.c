@@ -135,6 +135,10 @@ bool group_accept_loss(struct group *g)
     if (!proof_files_are_usable(&g->proof) || !save_tail(g) ||
         proof_drop_tail(g) > g->host->durable)
         return false;
+    /* Until a checkpoint calls the log intact, a restart finds the hole again.
+     */
+    if (!group_log_is_intact(g))
+        flush_request_checkpoint(g->host);
     proof_cancel(g);
     recovery_loss_accepted(&g->proof.state);
     return true;

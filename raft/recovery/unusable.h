@@ -27,7 +27,8 @@ bool group_log_is_intact(const struct group *group);
 bool group_is_alone(const struct group *group);
 /* For a forced recovery: drops the entries after a hole in the log, saves their
  * batches to a file, and declares the log intact. Returns false if the change
- * is not durable yet or the files are unusable; call again later. */
+ * is not durable yet or the files are unusable; call again later. The result
+ * survives a crash once raft_host_awaits_checkpoint is false. */
 bool group_accept_loss(struct group *group);
 
 #endif

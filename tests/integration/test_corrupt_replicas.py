@@ -426,7 +426,7 @@ def test_the_only_replica_gives_up_a_corrupt_wal_only_on_request(build, port):
         c.topic("other", [b"intact"])
         c.end(1)
         c.corrupt_wal(1, 20)
-        c.start_up()
+        c.start_up("settle.interval.ms=600000")  # the recovery itself must write a checkpoint
         c.is_reported("t", "without a leader")
         assert "even intact ones" in c.recover("t", status=REFUSED)["why"]
         assert "part of the WAL" in c.recover("t", "--drop-corrupt")["dropped"]
