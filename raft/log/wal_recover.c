@@ -962,6 +962,30 @@ static enum err walk_chain(struct recover *r, struct wal_file **v, uint32_t n)
     return ERR_OK;
 }
 
+/* After a failed fsync, a disk can return blocks that it will never store. So
+ * the last flush is written again, if that may have happened to it and if a
+ * torn write would lose nothing. */
+static enum err rewrite_last(struct recover *r, struct wal_file *file)
+{
+    const struct wal_flush_header *last = &r->last.header;
+    uint64_t at = r->last.end - last->free - last->length;
+    struct write_facts facts = facts_of(r, last, BYTES_VALID);
+    struct wal_flush_header header;
+    const uint8_t *data;
+    const char *why;
+    wal_receipts_describe_valid(&r->wal->receipts, last, &facts);
+    if ((facts.receipt != RECEIPT_NONE && facts.receipt != RECEIPT_COPY) ||
+        facts.has_next || facts.checkpoint != CHECKPOINT_BEFORE) {
+        return ERR_OK;
+    }
+    enum err e = flush_at(r, file, at, &header, &data, &why);
+    if (e != ERR_OK || why != NULL || header.crc != last->crc) {
+        return e == ERR_OK ? damaged(r, file, at, READS_DIFFER) : e;
+    }
+    struct iovec iov = {(void *)(uintptr_t)data, last->length};
+    return env_file_pwritev(file->file, &iov, 1, at, false);
+}
+
 /* Goes on behind the last valid flush. */
 static enum err continue_log(struct recover *r)
 {
@@ -973,7 +997,8 @@ static enum err continue_log(struct recover *r)
                      512 * (uint64_t)HASH_COUNT(r->replay.groups));
     /* The last flush, and the name of wal.meta, may not be durable yet if only
      * the process died. */
-    enum err e = env_file_sync(wal_file_current(wal)->file);
+    enum err e = rewrite_last(r, wal_file_current(wal));
+    e = e == ERR_OK ? env_file_sync(wal_file_current(wal)->file) : e;
     return e == ERR_OK ? wal_meta_write(wal) : e;
 }
 

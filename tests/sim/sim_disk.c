@@ -1672,12 +1672,12 @@ enum err sim_file_pwritev(struct env_file *base, const struct iovec *iov,
     check_direct(file, NULL, offset, 0);
     enum err e = op_begin(disk, file->inode->mounted, SIM_DISK_WRITE,
                           disk->write_ns, size);
-    if (e == ERR_OK && durable) {
-        e = op_begin(disk, file->inode->mounted, SIM_DISK_SYNC, disk->sync_ns,
-                     0);
-    }
+    enum err synced = e == ERR_OK && durable
+                          ? op_begin(disk, file->inode->mounted, SIM_DISK_SYNC,
+                                     disk->sync_ns, 0)
+                          : ERR_OK;
     if (e != ERR_OK || size == 0) {
-        return e;
+        return e != ERR_OK ? e : synced;
     }
     if (disk->full || !has_space(disk, file->inode, offset + size)) {
         return ERR_NOSPACE;
@@ -1691,7 +1691,10 @@ enum err sim_file_pwritev(struct env_file *base, const struct iovec *iov,
     op->offset = offset;
     op->size = size;
     op->data = iov_gather(iov, n_iov, size);
-    op->durable = durable;
+    /* A durable write whose fsync fails is readable, but never stored. */
+    op->durable = durable && synced == ERR_OK;
+    op->lost = synced != ERR_OK;
+    disk->any_lost = disk->any_lost || op->lost;
     op->cached = (file->flags & ENV_FILE_CACHED) != 0;
     mark_pages(file->inode, offset, size, op->cached);
     sim_hash_add(disk->node->sim, crc32c((uint32_t)offset, op->data,
@@ -1700,7 +1703,7 @@ enum err sim_file_pwritev(struct env_file *base, const struct iovec *iov,
     op_apply(disk, op, false);
     op_done(disk, SIM_DISK_WRITE);
     settle_if_direct(disk, op);
-    return ERR_OK;
+    return synced;
 }
 
 /* After a failed sync: what it covered is clean in the page cache and not on
@@ -1943,11 +1946,11 @@ bool sim_fs_sync_covers(const char *path, struct env_file *file)
            is_mounted(disk_of(file->env), clean);
 }
 
-/* A crash can find either of two durable writes complete. Other batches keep
- * their order, which has the durable write before the fsyncs. */
+/* Every third batch runs backwards, so a crash can find either its first or its
+ * last operation complete. */
 void sim_file_batch(struct env *env, struct env_file_op *ops, unsigned n)
 {
-    bool reversed = ops[n - 1].durable && disk_of(env)->n_batches++ % 3 == 0;
+    bool reversed = disk_of(env)->n_batches++ % 3 == 0;
     for (unsigned i = 0; i < n; i++) {
         env_file_op_run(&ops[reversed ? n - 1 - i : i]);
     }
