@@ -86,17 +86,29 @@ func percentile(sorted []float64, p float64) float64 {
 	return sorted[at] / 1000
 }
 
-// leaderOf saves each message a hop, as Kafka's clients do. Server nI has the Ith URL.
-func leaderOf(urls, name string) string {
-	nc, err := nats.Connect(urls)
+func connect(url string) (*nats.Conn, jetstream.JetStream) {
+	var nc *nats.Conn
+	var err error
+	for try := 0; try < 60; try++ { // the servers may still be starting
+		if nc, err = nats.Connect(url); err == nil {
+			break
+		}
+		time.Sleep(500 * time.Millisecond)
+	}
 	if err != nil {
 		fail("connect", err)
 	}
-	defer nc.Close()
 	js, err := jetstream.New(nc)
 	if err != nil {
 		fail("jetstream", err)
 	}
+	return nc, js
+}
+
+// leaderOf saves each message a hop, as Kafka's clients do. Server nI has the Ith URL.
+func leaderOf(urls, name string) string {
+	nc, js := connect(urls)
+	defer nc.Close()
 	stream, err := js.Stream(context.Background(), name)
 	if err != nil {
 		fail("describe "+name, err)
@@ -109,22 +121,8 @@ func leaderOf(urls, name string) string {
 }
 
 func makeStreams(url, prefix string, n, replicas int, maxBytes int64) {
-	var nc *nats.Conn
-	var err error
-	for try := 0; try < 60; try++ { // the servers may still be starting
-		if nc, err = nats.Connect(url); err == nil {
-			break
-		}
-		time.Sleep(500 * time.Millisecond)
-	}
-	if err != nil {
-		fail("connect", err)
-	}
+	nc, js := connect(url)
 	defer nc.Close()
-	js, err := jetstream.New(nc)
-	if err != nil {
-		fail("jetstream", err)
-	}
 	for i := 0; i < n; i++ {
 		name := fmt.Sprintf("%s-%d", prefix, i)
 		var err error

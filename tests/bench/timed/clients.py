@@ -12,6 +12,7 @@ from timed.plan import MANY_PARTITIONS, PARTITIONS, RECORD_BYTES, TAILING_CONSUM
 HERE = os.path.dirname(os.path.abspath(__file__))
 GRACE_S = 60
 IN_FLIGHT = 5
+BASELINE_CONNECTIONS_MAX = 64
 JAVA_RECORDS_MAX = 50_000_000  # the Java producer keeps every record's latency in its heap
 
 
@@ -140,10 +141,11 @@ class Clients:
                 self.consumers.request("stop", GRACE_S)
 
     def baseline(self, system, row, seconds):
-        """As many messages are in flight as the pre-encoded client has batches."""
+        """As many messages are in flight as the pre-encoded client has batches, up to 320."""
         size, rate = as_messages(row)
-        result = run_json([system.binary, system.dir, PARTITIONS * row.connections, IN_FLIGHT,
-                           size, seconds, rate], seconds)
+        connections = min(PARTITIONS * row.connections, BASELINE_CONNECTIONS_MAX)
+        result = run_json([system.binary, system.dir, connections, IN_FLIGHT, size, seconds, rate],
+                          seconds)
         produced = result["messages"] * size
         return {"mb": produced / result["seconds"] / 1e6, "gb": produced / 1e9, **latencies(result),
                 "cpu": result["cpu_seconds"] / produced * 1e9,
