@@ -198,7 +198,9 @@ const struct config_key config_topic_table[] = {
     TOPIC("retention.ms", LONG, "604800000", "log.retention.ms", false, -1,
         INT64_MAX, NULL, "Age at which segments are deleted; -1 for no limit."),
     TOPIC("segment.bytes", INT, "1073741824", "log.segment.bytes", false, 14,
-        INT32_MAX, NULL, "Size at which a new segment begins."),
+        INT32_MAX, NULL, 
+        "Size at which a new segment begins. A partition's first segment can "
+        "be smaller, down to 16 MiB, so that partitions do not roll together."),
     TOPIC("segment.index.bytes", INT, "10485760", "log.index.size.max.bytes",
         true, 4, INT32_MAX, NULL,
         "No effect: the segment index grows with its segment."),

@@ -159,7 +159,10 @@ struct env_file_op {
     void *data;
     uint32_t size;
     uint64_t offset;
-    bool durable;    /* as in env_file_pwritev */
+    bool durable; /* as in env_file_pwritev; implies `blocks` */
+    /* The write ends before a killed process releases its locks, so it cannot
+     * overwrite the next process's data. */
+    bool blocks;
     enum err status; /* the result */
 };
 #define ENV_BATCH_MAX 96

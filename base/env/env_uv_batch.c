@@ -73,22 +73,25 @@ static void ring_complete(struct env_file_op *op, int result)
     }
 }
 
-/* Queues all operations except durable writes on the ring, and returns the
- * number queued. Durable writes use blocking calls: a blocking write ends
- * before a killed process releases its locks, so it cannot overwrite the next
- * process's data. */
+static bool needs_blocking_call(const struct env_file_op *op)
+{
+    return op->durable || op->blocks;
+}
+
+/* Queues the operations that need no blocking call, and runs the others.
+ * Returns the number queued. */
 static unsigned ring_start(struct io_uring *ring, struct env_file_op *ops,
                            unsigned n)
 {
     unsigned n_queued = 0;
     for (unsigned i = 0; i < n; i++) {
-        if (!ops[i].durable) {
+        if (!needs_blocking_call(&ops[i])) {
             ring_prepare(ring, &ops[i]);
             n_queued++;
         }
     }
     for (unsigned i = 0; i < n; i++) {
-        if (ops[i].durable) {
+        if (needs_blocking_call(&ops[i])) {
             /* On failure, ring_run submits the remaining operations. */
             (void)io_uring_submit(ring);
             env_file_op_run(&ops[i]);
@@ -196,15 +199,15 @@ static struct uv_batch *batch_new(const struct env_uv_options *options)
     return b;
 }
 
-/* Whether the batch has more than one durable write. Such a batch avoids
- * io_uring, because ring_start would run those writes sequentially. */
-static bool has_several_durable(const struct env_file_op *ops, unsigned n)
+/* Whether the batch has more than one blocking call. Such a batch avoids
+ * io_uring, because ring_start would run them sequentially. */
+static bool has_several_blocking(const struct env_file_op *ops, unsigned n)
 {
-    unsigned n_durable = 0;
+    unsigned n_blocking = 0;
     for (unsigned i = 0; i < n; i++) {
-        n_durable += ops[i].durable;
+        n_blocking += needs_blocking_call(&ops[i]);
     }
-    return n_durable > 1;
+    return n_blocking > 1;
 }
 
 void uv_file_batch(struct env *base, struct env_file_op *ops, unsigned n)
@@ -213,7 +216,7 @@ void uv_file_batch(struct env *base, struct env_file_op *ops, unsigned n)
     if (env->batch == NULL) {
         env->batch = batch_new(&env->options);
     }
-    if (env->batch->has_ring && !has_several_durable(ops, n)) {
+    if (env->batch->has_ring && !has_several_blocking(ops, n)) {
         ring_run(base, &env->batch->ring, ops, n);
     } else {
         threads_run(env->batch, ops, n);

@@ -2,14 +2,27 @@
 
 #include "base/assert.h"
 #include "partition/partition_impl.h"
+#include "raft/host/wal_pacing.h"
 
-/* A follower caches its writes for this long after a consumer's fetch. */
-#define FOLLOWER_READ_MS 300000
+/* A consumer is expected back for this long after its fetch. */
+#define READER_MS 300000
 /* A used-up replay budget is restored over this many seconds. */
 #define REFILL_SECONDS 300
 /* Smaller fetches always use the cache. With direct I/O, each would cost a
  * device operation for only a few records. */
 #define DIRECT_BYTES_MIN ((size_t)32 << 10)
+
+/* On a busy device, commits write to the segments. Linux throttles buffered
+ * writes there while anything reads, even the scrub, and so would delay every
+ * commit. The cache is then worth that only for a consumer that lags. */
+static bool expects_readers(const struct partition *p)
+{
+    uint64_t now_ms = env_now_ms(p->env);
+    if (p->group != NULL && group_bandwidth_is_scarce(p->group)) {
+        return now_ms < p->cache.lagging_until_ms;
+    }
+    return partition_role(p).is_leader || now_ms < p->cache.read_until_ms;
+}
 
 void page_cache_choose_writes(struct partition *p)
 {
@@ -17,14 +30,13 @@ void page_cache_choose_writes(struct partition *p)
     /* A flush that compares blocks with the disk must not read the cache. */
     bool compares = prewritten_unverified_end(bypass_prewritten(&p->bypass)) >
                     flush_state(&p->flush)->position;
-    p->cache.writes = !p->shard->options.direct_writes && !compares &&
-                      (partition_role(p).is_leader ||
-                       env_now_ms(p->env) < p->cache.read_until_ms);
+    p->cache.writes =
+        !p->shard->options.direct_writes && !compares && expects_readers(p);
 }
 
 void page_cache_note_consumer(struct partition *p)
 {
-    p->cache.read_until_ms = env_now_ms(p->env) + FOLLOWER_READ_MS;
+    p->cache.read_until_ms = env_now_ms(p->env) + READER_MS;
 }
 
 static struct replay_budget *budget_of(struct partition_shard *shard)
@@ -72,6 +84,7 @@ void page_cache_note_read(struct partition *p, kafka_offset from,
                           kafka_offset to, const struct segment_fetch *read)
 {
     struct shard_cache *c = &p->shard->cache;
+    p->cache.lagging_until_ms = env_now_ms(p->env) + READER_MS;
     p->cache.missed = read->device_bytes > 0;
     c->device_bytes += read->device_bytes;
     if (read->size > read->device_bytes) {

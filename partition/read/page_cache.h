@@ -1,7 +1,8 @@
 /* Decides which segment data enters the kernel's page cache, which is the
  * broker's read cache. The kernel sizes it and evicts from it.
  *
- * A replica that serves consumers writes its segments through the cache. A
+ * A replica that serves consumers writes its segments through the cache; while
+ * the device's bandwidth is scarce, only if they read from the segments. A
  * fetch that misses the cache fills it only within the broker's replay budget,
  * so that one replay of a long history does not evict recent records. All other
  * segment I/O of producers and consumers is direct. Runs on the shard's
@@ -13,8 +14,9 @@
 #include "partition/storage/segment.h"
 
 struct partition_cache {
-    bool writes;            /* segment writes go through the cache */
-    uint64_t read_until_ms; /* a follower counts as being read until then */
+    bool writes;               /* segment writes go through the cache */
+    uint64_t read_until_ms;    /* a follower counts as being read until then */
+    uint64_t lagging_until_ms; /* the same for reads from the segments */
     /* The offsets that one consumer has just read with direct I/O. */
     kafka_offset direct_from, direct_to;
     bool missed; /* the last read went to the device */

@@ -285,6 +285,9 @@ enum err settled_restore(void *sm, log_index settled, raft_term_t term,
 
 /* ---- settle -------------------------------------------------------------- */
 #define TIERED_SEGMENT_MIN ((uint64_t)1 << 20)
+/* By default, smaller segments are not recycled. */
+#define STAGGERED_SEGMENT_MIN ((uint64_t)16 << 20)
+#define GOLDEN_RATIO_16 40503U /* its fraction, in 16 bits */
 /* A flush may take this part of the time that an upload or compaction has. */
 #define PROMISED_TIME_PART 4
 
@@ -329,12 +332,26 @@ static bool closes_by_age(const struct partition *p, const struct log_entry *e,
 
 /* Only whole segments can be removed, so those of a tiered topic are not much
  * larger than its objects. */
-static uint64_t segment_bytes_max(const struct partition *p)
+static uint64_t full_segment_bytes(const struct partition *p)
 {
     uint64_t configured = (uint64_t)p->config.segment_bytes;
     uint64_t tiered = 2 * p->shard->options.tier.object_bytes;
     tiered = tiered > TIERED_SEGMENT_MIN ? tiered : TIERED_SEGMENT_MIN;
     return p->config.tier.enabled && tiered < configured ? tiered : configured;
+}
+
+/* While a segment rolls, its batches are written twice. Evenly loaded
+ * partitions would all roll together and overload the disk. So the first
+ * segment of each is smaller by its own amount, which spreads all later rolls
+ * too. */
+static uint64_t segment_bytes_max(const struct partition *p, kafka_offset base)
+{
+    uint64_t bytes = full_segment_bytes(p);
+    /* Multiples of the golden ratio are spread evenly for any count. */
+    uint16_t phase = (uint16_t)((uint32_t)p->id.partition * GOLDEN_RATIO_16);
+    return base.v == 0 && bytes > STAGGERED_SEGMENT_MIN
+               ? bytes - ((bytes - STAGGERED_SEGMENT_MIN) * phase >> 16)
+               : bytes;
 }
 
 /* Whether the active segment is closed at this size to free a low disk. Some of
@@ -409,7 +426,7 @@ bool settle_would_roll(struct partition *p, const struct log_entry *e,
     int64_t now = env_wall_ms(p->env);
     int64_t time = e->max_timestamp >= 0 ? e->max_timestamp : now;
     int64_t first = p->flush.state.first_timestamp;
-    return position + e->size > segment_bytes_max(p) ||
+    return position + e->size > segment_bytes_max(p, p->flush.state.base) ||
            rolls_early(p, position) ||
            closes_by_age(p, e, p->flush.state.base,
                          time - (first >= 0 ? first : now), p->log.start);
@@ -447,7 +464,7 @@ static void plan_rolls(struct partition *p, struct settle *s)
         if (e->type != ENTRY_DATA) {
             continue;
         }
-        bool full = position + e->size > segment_bytes_max(p);
+        bool full = position + e->size > segment_bytes_max(p, base);
         bool old = closes_by_age(p, in, base, batch_time(in, s) - first, start);
         if (position > 0 && (full || old || gone) && !one &&
             e->index.v > bypass_last_index(&p->bypass).v) {

@@ -66,6 +66,9 @@ struct group;
 bool group_admits_heavy(struct group *g, uint64_t size);
 /* Whether even light producers' batches must count as heavy. */
 bool group_wal_is_crowded(const struct group *g);
+/* Whether the WAL's device has no bandwidth to write the group's entries twice.
+ */
+bool group_bandwidth_is_scarce(const struct group *g);
 void group_note_heavy(struct group *g, uint64_t size);
 
 #endif

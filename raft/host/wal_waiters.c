@@ -149,6 +149,12 @@ bool group_wal_is_crowded(const struct group *g)
     return wal_pacing_is_crowded(&g->host->waiters.pacing);
 }
 
+bool group_bandwidth_is_scarce(const struct group *g)
+{
+    return g->disk == NULL && g->host->wal != NULL &&
+           wal_bandwidth_is_scarce(g->host->wal);
+}
+
 void group_note_heavy(struct group *g, uint64_t size)
 {
     wal_pacing_note_heavy(&g->host->waiters.pacing, size);

@@ -248,6 +248,8 @@ uint64_t wal_progress(const struct wal *wal);
 bool wal_waits_for_space(const struct wal *wal);
 /* A full flush is queued behind the one that is being written. */
 bool wal_has_backlog(const struct wal *wal);
+/* Whether the device is too busy to write entries twice (bypass/rule.h). */
+bool wal_bandwidth_is_scarce(const struct wal *wal);
 /* From now on, entries bypass the WAL only where that pays off on this device
  * (bypass/rule.h). Otherwise options.bypass_bytes alone decides. */
 void wal_adapt_bypass(struct wal *wal);

@@ -3,9 +3,10 @@
  *
  * A *round* covers several queued flushes. Each Raft group with enough data in
  * it gets one *run*: consecutive whole blocks of its segment. All runs are
- * written in parallel. Then one flush, the *image*, replaces the round's
- * flushes in the WAL file. The runs and the image are fsynced together, unless
- * the round has `runs_first`. Its receipt (wal_receipt.h) follows.
+ * written in parallel. One flush, the *image*, replaces the round's flushes in
+ * the WAL file. The runs and the image are written together and fsynced
+ * together, unless the round has `runs_first`. Its receipt (wal_receipt.h)
+ * follows.
  *
  * Invariants:
  * - A receipt, a later flush or a checkpoint proves that a round was durable.

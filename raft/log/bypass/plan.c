@@ -331,6 +331,11 @@ void wal_adapt_bypass(struct wal *wal)
     wal->bypass.is_adaptive = true;
 }
 
+bool wal_bandwidth_is_scarce(const struct wal *wal)
+{
+    return wal->bypass.is_adaptive && wal->bypass.rule.bandwidth_is_scarce;
+}
+
 bool wal_bypass_saves_bytes(const struct wal_bypass *bypass)
 {
     return bypass->is_adaptive && bypass_rule_allows(&bypass->rule, 1);

@@ -15,9 +15,10 @@ struct batch {
     struct env *env;
     uint8_t *stage;
     uint32_t staged;
-    struct env_file_op writes[WAL_BYPASS_RUNS_MAX];
-    /* The write of the combined WAL flush, and then an fsync for each file. */
-    struct env_file_op syncs[1 + WAL_BYPASS_RUNS_MAX];
+    uint64_t began_ns;
+    /* Each has room for the WAL's own operation, after those of the runs. */
+    struct env_file_op writes[WAL_BYPASS_RUNS_MAX + 1];
+    struct env_file_op syncs[WAL_BYPASS_RUNS_MAX + 1];
     unsigned n_writes, n_files;
 };
 
@@ -71,6 +72,16 @@ static enum err write_cached(struct env_file *file,
     return e;
 }
 
+/* A recycled file needs no allocation, which would cost a journal commit. */
+static void allocate_ahead(struct env_file *file, const struct bypass_run *run)
+{
+    uint64_t size;
+    if (run->allocate_to > 0 &&
+        (env_file_size(file, &size) != ERR_OK || size < run->allocate_to)) {
+        env_file_allocate(file, run->from, run->allocate_to - run->from);
+    }
+}
+
 static enum err batch_add(struct batch *b, const struct bypass_run *run)
 {
     struct env_file *file;
@@ -80,10 +91,8 @@ static enum err batch_add(struct batch *b, const struct bypass_run *run)
     if (e != ERR_OK) {
         return e;
     }
-    b->syncs[++b->n_files] = (struct env_file_op){.file = file};
-    if (run->allocate_to > 0) {
-        env_file_allocate(file, run->from, run->allocate_to - run->from);
-    }
+    b->syncs[b->n_files++] = (struct env_file_op){.file = file};
+    allocate_ahead(file, run);
     if (run->cached) {
         return write_cached(file, run);
     }
@@ -107,7 +116,8 @@ static uint32_t run_crc(const struct bypass_run *run)
     return crc;
 }
 
-static enum err runs_write(struct batch *b, const struct wal_round *round)
+/* Leaves the last writes in the batch. */
+static enum err runs_add(struct batch *b, const struct wal_round *round)
 {
     enum err e = ERR_OK;
     for (struct wal_run *r = round->runs; r != NULL && e == ERR_OK;
@@ -115,18 +125,14 @@ static enum err runs_write(struct batch *b, const struct wal_round *round)
         e = batch_add(b, &r->run);
         r->crc = round->runs_first ? 0 : run_crc(&r->run);
     }
-    return e == ERR_OK ? batch_write(b) : e;
+    return e;
 }
 
-/* Closes the runs' files, and returns the first error of their fsyncs. */
-static enum err batch_close(struct batch *b)
+static void batch_close(struct batch *b)
 {
-    enum err e = ERR_OK;
-    for (unsigned k = 1; k <= b->n_files; k++) {
-        e = e == ERR_OK ? b->syncs[k].status : e;
+    for (unsigned k = 0; k < b->n_files; k++) {
         env_file_close(b->syncs[k].file);
     }
-    return e;
 }
 
 static void stage_prepare(struct wal_bypass *b)
@@ -267,18 +273,51 @@ static struct env_file_op combined_flush_seal(struct wal_bypass *b,
                                 .data = b->image,
                                 .size = b->round.image_length,
                                 .offset = first->file_offset,
-                                .durable = true};
+                                .blocks = true};
 }
 
 /* ---- the round ----------------------------------------------------------- */
-/* The fsyncs start together, so that the kernel merges their journal commits
- * and cache flushes. Each operation keeps its own result. */
-static void batch_sync(struct batch *b, bool runs_first)
+/* Runs the `n` operations of the runs together with one of the WAL. */
+static void run_together(struct env *env, struct env_file_op *ops, unsigned n,
+                         struct env_file_op wal_op,
+                         struct wal_round_result *result)
 {
-    if (!runs_first) {
-        (void)!env_file_batch(b->env, b->syncs, 1 + b->n_files);
-    } else if (env_file_batch(b->env, b->syncs + 1, b->n_files) == ERR_OK) {
-        (void)!env_file_batch(b->env, b->syncs, 1);
+    ops[n] = wal_op;
+    (void)!env_file_batch(env, ops, n + 1);
+    for (unsigned k = 0; k < n && result->runs == ERR_OK; k++) {
+        result->runs = ops[k].status;
+    }
+    if (result->image == ERR_OK) {
+        result->image = ops[n].status;
+    }
+}
+
+/* All writes wait for the device together, and so do the fsyncs, whose journal
+ * commits and cache flushes the kernel merges. */
+static void write_together(struct wal_round *round, struct batch *b,
+                           struct env_file_op image,
+                           struct wal_round_result *result)
+{
+    run_together(b->env, b->writes, b->n_writes, image, result);
+    round->runs_ns = env_now_ns(b->env) - b->began_ns;
+    if (result->runs == ERR_OK) {
+        run_together(b->env, b->syncs, b->n_files,
+                     (struct env_file_op){.file = image.file}, result);
+    }
+}
+
+static void write_runs_first(struct wal_round *round, struct batch *b,
+                             struct env_file_op image,
+                             struct wal_round_result *result)
+{
+    result->runs = batch_write(b);
+    round->runs_ns = env_now_ns(b->env) - b->began_ns;
+    if (result->runs == ERR_OK) {
+        result->runs = env_file_batch(b->env, b->syncs, b->n_files);
+    }
+    if (result->runs == ERR_OK) {
+        image.durable = true;
+        result->image = env_file_batch(b->env, &image, 1);
     }
 }
 
@@ -287,28 +326,24 @@ struct wal_round_result wal_bypass_write(struct wal *wal,
                                          struct wal_flush_header header)
 {
     struct wal_bypass *b = &wal->bypass;
-    enum err written = ERR_OK;
+    struct wal_round_result result = {.runs = ERR_OK, .image = ERR_OK};
     stage_prepare(b);
-    struct batch batch = {.env = wal->env, .stage = b->stage};
-    /* Write the runs to the segments, unless this is a retry and they are
-     * already written. */
+    struct batch batch = {
+        .env = wal->env, .stage = b->stage, .began_ns = env_now_ns(wal->env)};
+    /* In a retry, the runs are already durable. */
     if (b->round.image_length == 0) {
-        uint64_t start_ns = env_now_ns(wal->env);
-        written = runs_write(&batch, &b->round);
-        b->round.runs_ns = env_now_ns(wal->env) - start_ns;
+        result.runs = runs_add(&batch, &b->round);
         combined_flush_build(wal, first);
     }
-    if (written == ERR_OK) {
-        batch.syncs[0] = combined_flush_seal(b, first, header);
-        batch_sync(&batch, b->round.runs_first);
+    if (result.runs == ERR_OK) {
+        (b->round.runs_first ? write_runs_first : write_together)(
+            &b->round, &batch, combined_flush_seal(b, first, header), &result);
     }
-    enum err synced = batch_close(&batch), image = batch.syncs[0].status;
-    if (written == ERR_OK && synced == ERR_OK && image == ERR_OK) {
-        image = wal_receipt_write_after(wal, first->file, first->file_offset,
-                                        b->image);
+    batch_close(&batch);
+    if (result.runs == ERR_OK && result.image == ERR_OK) {
+        result.image = wal_receipt_write_after(wal, first->file,
+                                               first->file_offset, b->image);
     }
-    return (struct wal_round_result){
-        .runs = written == ERR_OK ? synced : written,
-        .image = image,
-        .crc = b->round.image_crc};
+    result.crc = b->round.image_crc;
+    return result;
 }

@@ -485,8 +485,12 @@ START_TEST(test_file__batch)
     env_file_allocate(file, 0, ALL / 2);
     for (size_t k = 0; k < ENV_BATCH_MAX; k++) {
         memset(data + k * SIZE, (int)k + 1, SIZE);
-        ops[k] = (struct env_file_op){file,     data + k * SIZE, SIZE,
-                                      k * SIZE, k % 50 == 0,     ERR_IO};
+        ops[k] = (struct env_file_op){.file = file,
+                                      .data = data + k * SIZE,
+                                      .size = SIZE,
+                                      .offset = k * SIZE,
+                                      .durable = k % 50 == 0,
+                                      .status = ERR_IO};
     }
     ck_assert_int_eq(env_file_batch(own, ops, ENV_BATCH_MAX), ERR_OK);
 

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "broker/broker_impl.h"
 #include "broker/shard/copy_rate.h"
+#include "partition/partition_impl.h"
 #include "partition/record/batch.h"
 #include "tests/unit/support/unit_broker.h"
 
@@ -252,6 +253,32 @@ START_TEST(test_busy_disks__commits_do_not_queue_behind_a_flush)
 }
 END_TEST
 
+START_TEST(test_busy_disks__evenly_loaded_partitions_do_not_roll_together)
+{
+    const uint64_t full = 20 * MB, partitions = 3;
+    uint64_t previous = 0;
+    begin(1, "log.segment.bytes=20000000\n");
+    unit_broker_create(sim, &units[0], "t", (int32_t)partitions);
+    sim_run_for(sim, 2 * SIM_S);
+    fill((int32_t)partitions, partitions * (2 * full + MB));
+    sim_run_for(sim, 5 * SIM_S);
+    for (int32_t i = 0; i < (int32_t)partitions; i++) {
+        unsigned shard;
+        uint64_t first = partition_segment_at(replica(0, i, &shard), 0).bytes;
+        ck_assert(first > previous + MB / 2 || first + MB / 2 < previous);
+        ck_assert(i > 0 || first > full - 2 * BATCH_BYTES);
+        for (int at = 0; at < BROKERS; at++) {
+            struct partition *p = replica(at, i, &shard);
+            uint64_t second = partition_segment_at(p, 1).bytes;
+            ck_assert_uint_eq(partition_segment_at(p, 0).bytes, first);
+            ck_assert(second <= full && second > full - 2 * BATCH_BYTES);
+        }
+        previous = first;
+    }
+    sim_free(sim);
+}
+END_TEST
+
 /* ---- limits do not depend on the shards ---------------------------------- */
 static bool change_done;
 
@@ -392,6 +419,8 @@ int main(void)
     tcase_add_test(
         c, test_busy_disks__a_small_backlog_does_not_wait_for_large_ones);
     tcase_add_test(c, test_busy_disks__commits_do_not_queue_behind_a_flush);
+    tcase_add_test(
+        c, test_busy_disks__evenly_loaded_partitions_do_not_roll_together);
     tcase_add_loop_test(c, test_busy_disks__one_move_gets_the_whole_limit, 0,
                         2);
     tcase_add_test(c, test_busy_disks__a_move_overtakes_producers);

@@ -1,6 +1,7 @@
 /* The read cache and the reports of slow requests, on three simulated
  * brokers. */
 #include "raft/group/group_impl.h"
+#include "raft/log/wal_internal.h"
 #include "tests/unit/support/cluster_world.h"
 
 #define MB 1000000
@@ -81,6 +82,23 @@ START_TEST(test_cache__has_what_the_leader_wrote)
     write_backlog();
     ck_assert_uint_eq(device_bytes(leader(), 0), 0);
     ck_assert_uint_gt(stats_of(leader()).cached_bytes, 7 * MB);
+    end();
+}
+END_TEST
+
+START_TEST(test_cache__on_a_busy_device_waits_for_a_lagging_consumer)
+{
+    begin(1, 8192);
+    struct wal *wal = leader()->host->wal;
+    wal_adapt_bypass(wal);
+    wal->bypass.rule.bandwidth_is_scarce = true;
+    wal->bypass.rule.scarce_until_ns = UINT64_MAX;
+    write_backlog();
+    ck_assert_uint_gt(device_bytes(leader(), 0), 7 * MB);
+    int64_t offset = producer.value;
+    write_backlog();
+    ck_assert(wal_bandwidth_is_scarce(wal));
+    ck_assert_uint_lt(device_bytes(leader(), offset), MB);
     end();
 }
 END_TEST
@@ -236,6 +254,8 @@ int main(void)
     (void)check_tables, (void)whole_batch;
     tcase_set_timeout(tc, 300);
     tcase_add_loop_test(tc, test_cache__has_what_the_leader_wrote, 0, 2);
+    tcase_add_test(tc,
+                   test_cache__on_a_busy_device_waits_for_a_lagging_consumer);
     tcase_add_test(tc, test_cache__follows_the_consumers_to_a_follower);
     tcase_add_test(tc, test_cache__a_replay_fills_it_within_the_budget);
     tcase_add_test(tc, test_cache__shards_share_the_budget);

@@ -693,6 +693,12 @@ bool group_admits_heavy(struct group *g, uint64_t size)
     return true;
 }
 
+bool group_bandwidth_is_scarce(const struct group *g)
+{
+    (void)g;
+    return false;
+}
+
 bool group_wal_is_crowded(const struct group *g)
 {
     (void)g;
