@@ -1193,7 +1193,8 @@ const struct config_key config_broker_table[] = {
         "memory."),
     STATIC("read.cache.writes", BOOLEAN, "true", INT64_MIN, INT64_MAX, NULL,
         "Keep new records in the page cache of the replicas that consumers "
-        "read. Otherwise all segments are written with direct I/O."),
+        "read; on a busy disk, only for consumers that lag. Otherwise all "
+        "segments are written with direct I/O."),
     STATIC("read.memory.bytes", LONG, "67108864", 1048576, INT64_MAX, NULL,
         "Memory for fetches from disk, per shard. Up to twice this can be in "
         "use."),
