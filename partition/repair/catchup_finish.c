@@ -48,6 +48,10 @@ static enum err verify_chain(struct segment_view *v, struct walk *w)
             e.base_offset.v < w->next.v || e.running_max != running ||
             e.aborted_back != (aborted == 0 ? 0 : slot - aborted)) {
             status = ERR_CORRUPT;
+        } else if (e.type != ENTRY_DATA) {
+            status = side_cursor_verify_payload(v, &c, &e);
+        }
+        if (status != ERR_OK) {
             break;
         }
         w->index = e.index;

@@ -956,39 +956,61 @@ enum err segment_verify(struct segment_view *v, uint64_t bytes, uint64_t *slot)
     return status == ERR_NOT_FOUND ? ERR_OK : status;
 }
 
-enum err segment_read_payload(struct segment_view *v, uint64_t slot,
-                              const struct side_entry *e, uint8_t **data)
+/* Verifies the payload of the entry at `slot`, and copies it unless `data` is
+ * NULL. Slots that the cursor holds are not read again. */
+static enum err payload_read(struct segment_view *v,
+                             const struct side_cursor *c, uint64_t slot,
+                             const struct side_entry *e, uint8_t *data)
 {
-    uint64_t slots = side_slots(e->type, e->size) - 1;
+    uint64_t end = slot + side_slots(e->type, e->size), at = 0;
+    uint32_t crc = 0;
     ASSERT(e->type != ENTRY_DATA);
-    if (slot + 1 + slots > v->segment.slots) {
-        return ERR_CORRUPT;
-    }
-    *data = mem_alloc(e->size);
-    for (uint64_t i = 0, at = 0; i < slots; i++) {
-        uint8_t bytes[SIDE_SLOT];
-        const uint8_t *piece;
+    for (uint64_t i = slot + 1; i < end; i++) {
+        uint8_t own[SIDE_SLOT];
+        const uint8_t *bytes = own, *piece;
         uint32_t size, back;
-        enum err status = read_whole(v->side.file, bytes, SIDE_SLOT,
-                                     side_offset(slot + 1 + i));
+        enum err status = ERR_OK;
+        if (i >= c->from && i < c->from + c->count) {
+            bytes = c->slots + (i - c->from) * SIDE_SLOT;
+        } else {
+            status = read_whole(v->side.file, own, SIDE_SLOT, side_offset(i));
+        }
         if (status == ERR_OK) {
             status = side_continuation_read(bytes, &piece, &size, &back);
         }
-        if (status == ERR_OK && (back != i + 1 || size > e->size - at)) {
-            status = ERR_CORRUPT;
+        if (status != ERR_OK || back != i - slot || size > e->size - at) {
+            return status == ERR_OK ? ERR_CORRUPT : status;
         }
-        if (status != ERR_OK) {
-            mem_free(*data);
-            return status;
+        crc = crc32c(crc, piece, size);
+        if (data != NULL) {
+            memcpy(data + at, piece, size);
         }
-        memcpy(*data + at, piece, size);
         at += size;
     }
-    if (crc32c(0, *data, e->size) != e->payload_crc) {
-        mem_free(*data);
+    return at == e->size && crc == e->payload_crc ? ERR_OK : ERR_CORRUPT;
+}
+
+enum err segment_read_payload(struct segment_view *v, uint64_t slot,
+                              const struct side_entry *e, uint8_t **data)
+{
+    if (slot + side_slots(e->type, e->size) > v->segment.slots) {
         return ERR_CORRUPT;
     }
-    return ERR_OK;
+    *data = mem_alloc(e->size);
+    enum err status = payload_read(v, &(struct side_cursor){0}, slot, e, *data);
+    if (status != ERR_OK) {
+        mem_free(*data);
+    }
+    return status;
+}
+
+enum err side_cursor_verify_payload(struct segment_view *v,
+                                    const struct side_cursor *c,
+                                    const struct side_entry *e)
+{
+    uint64_t slot = c->next - side_slots(e->type, e->size);
+    return c->next > v->segment.slots ? ERR_CORRUPT
+                                      : payload_read(v, c, slot, e, NULL);
 }
 
 enum err snapshot_file_verify(struct env *env, const char *path)

@@ -218,6 +218,11 @@ struct side_cursor {
 MUST_USE enum err side_cursor_next(struct segment_view *v,
                                    struct side_cursor *c,
                                    struct side_entry *out);
+/* Verifies the payload of the entry that the cursor has just returned, which
+ * is not a batch. */
+MUST_USE enum err side_cursor_verify_payload(struct segment_view *v,
+                                             const struct side_cursor *c,
+                                             const struct side_entry *e);
 void side_cursor_free(struct side_cursor *c);
 
 /* Reads whole batches from the entry at `slot` on, at most `max_bytes` (but

@@ -160,23 +160,9 @@ static void expect_wait(uint64_t ns)
                       MIB / 4);
 }
 
-static void trimmed(struct partition_delete_records *req)
-{
-    ck_assert_int_eq(req->error, KAFKA_NONE);
-}
-
-static void call_trim(struct env *env, void *arg)
-{
-    (void)env;
-    partition_delete_records(leader()->p, arg);
-}
-
 static void trim(int64_t before)
 {
-    struct partition_delete_records req = {.before = {before}, .cb = trimmed};
-    sim_node_call(leader()->sim_node, 0, call_trim, &req);
-    sim_run_for(sim, 200 * SIM_MS);
-    ck_assert_int_eq(req.low_watermark.v, before);
+    trim_within(before, 200 * SIM_MS);
 }
 
 /* ---- erasure ------------------------------------------------------------- */

@@ -46,23 +46,9 @@ static const char *holder(const struct node *n, int64_t offset)
     return disk_search(n->sim_node, value, sizeof value);
 }
 
-static void trimmed(struct partition_delete_records *req)
-{
-    ck_assert_int_eq(req->error, KAFKA_NONE);
-}
-
-static void call_trim(struct env *env, void *arg)
-{
-    (void)env;
-    partition_delete_records(leader()->p, arg);
-}
-
 static void trim(int64_t before)
 {
-    struct partition_delete_records req = {.before = {before}, .cb = trimmed};
-    sim_node_call(leader()->sim_node, 0, call_trim, &req);
-    sim_run_for(sim, SIM_S);
-    ck_assert_int_eq(req.low_watermark.v, before);
+    trim_within(before, SIM_S);
 }
 
 static struct erasure_status status_of(const struct node *n)

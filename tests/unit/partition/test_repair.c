@@ -601,11 +601,32 @@ START_TEST(test_repair__one_wrong_read_costs_no_replica)
 END_TEST
 
 /* ---- met by a transfer --------------------------------------------------- */
-/* Nobody reads or scrubs what is damaged at the leader: batches, side files, or
- * batches of which the third replica has only what compaction left. */
+/* Corrupts the payload of an entry that is not a batch, if there is one. */
+static bool corrupt_payload(struct node *n, const struct segment *s)
+{
+    char path[LIMIT_PATH];
+    void *side;
+    const uint8_t *piece;
+    uint32_t size, back;
+    bool found = false;
+    segment_file(path, n->p->dir, s, "side");
+    ck_assert_int_gt(sim_disk_durable(n->sim_node, path, &side), 0);
+    const uint8_t *bytes = side;
+    for (uint64_t slot = 1; slot < s->slots && !found; slot++) {
+        found = side_continuation_read(bytes + side_offset(slot), &piece, &size,
+                                       &back) == ERR_OK &&
+                sim_disk_flip(n->sim_node, path, (uint64_t)(piece - bytes), 3);
+    }
+    mem_free(side);
+    return found;
+}
+
+/* Nobody reads or scrubs what is corrupt at the leader: batches, side files,
+ * batches of which the third replica has only what compaction left, or the
+ * payload of another entry. */
 START_TEST(test_repair__a_leader_hears_of_what_it_sends)
 {
-    bool compacted = _i % 3 == 2;
+    bool in_payload = _i == 9, compacted = _i % 3 == 2;
     world_begin((uint64_t)_i + 231);
     small_buffer = true;
     keyed = config.cleanup_compact = compacted;
@@ -618,10 +639,20 @@ START_TEST(test_repair__a_leader_hears_of_what_it_sends)
     struct node *late = sender == &nodes[0] ? &nodes[1] : &nodes[0];
     compacts(sender, false, compacted);
     crash(late, SIM_DROP_ALL);
+    if (in_payload) {
+        ck_assert(produce_until(100, 20));
+        trim_within(1, SIM_S);
+    }
     ck_assert(produce_until(800, 120));
     sim_run_for(sim, 60 * SIM_S);
     ck_assert_ptr_eq(leader(), sender);
-    if (_i % 3 == 1) {
+    if (in_payload) {
+        size_t i = 0;
+        while (!corrupt_payload(sender, &sender->p->segments.closed[i])) {
+            i++;
+            ck_assert_uint_lt(i + 1, partition_segment_count(sender->p));
+        }
+    } else if (_i % 3 == 1) {
         char path[LIMIT_PATH];
         segment_file(path, sender->p->dir, &sender->p->segments.closed[1],
                      "side");
@@ -1452,7 +1483,7 @@ int main(void)
     tcase_set_timeout(compacted, 300);
     tcase_add_loop_test(compacted, test_repair__compacted_apart, 0, 25);
     tcase_add_loop_test(compacted, test_repair__a_leader_hears_of_what_it_sends,
-                        0, 9);
+                        0, 10);
     tcase_add_loop_test(compacted,
                         test_repair__a_snapshot_of_producers_behind_an_election,
                         0, 3);

@@ -582,4 +582,24 @@ static int check_tables(void)
     return most;
 }
 
+static inline void trim_done(struct partition_delete_records *req)
+{
+    ck_assert_int_eq(req->error, KAFKA_NONE);
+}
+
+static inline void trim_call(struct env *env, void *arg)
+{
+    (void)env;
+    partition_delete_records(leader()->p, arg);
+}
+
+/* Deletes the records below `before`, and runs for `ns`. */
+static inline void trim_within(int64_t before, uint64_t ns)
+{
+    struct partition_delete_records req = {.before = {before}, .cb = trim_done};
+    sim_node_call(leader()->sim_node, 0, trim_call, &req);
+    sim_run_for(sim, ns);
+    ck_assert_int_eq(req.low_watermark.v, before);
+}
+
 #endif
