@@ -161,15 +161,6 @@ class Kafka(kafka_peer.KafkaPeer):
     def start(self):
         self.begin()
 
-    def stop_last(self):
-        self.processes[-1].terminate()
-        self.processes[-1].wait()
-
-    def start_last(self, has_new_disk):
-        if has_new_disk:
-            self.format(self.n - 1)
-        self.processes[-1] = self.spawn(self.n - 1)
-
     def stop(self):
         """A controlled shutdown of all brokers would wait for a quorum."""
         for p in self.processes:

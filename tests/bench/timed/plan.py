@@ -91,7 +91,7 @@ ROWS = {row.name: row for row in (
     # With fewer connections, the limit on requests in flight would hold the client back.
     Row("volume-half", "half_loaded", (*FLOTILLAS, "baseline"), batch=16 << 10, connections=12,
         rate=VOLUME_BYTES_PER_S // 2 // RECORD_BYTES, part="production", volumes=True, capped=True),
-    Row("quiet", "quiet", AT_DEFAULTS, batch=TRICKLE_RECORD_BYTES, rate=TRICKLE_RATE,
+    Row("quiet", "quiet", FLOTILLAS, batch=TRICKLE_RECORD_BYTES, rate=TRICKLE_RATE,
         record_bytes=TRICKLE_RECORD_BYTES, new_cluster=True, rounds=1, part="production",
         volumes=True, capped=True),
     Row("tls", "tls", AT_DEFAULTS, batch=16 << 10, tls=True, part="production"),
