@@ -16,7 +16,8 @@ BESIDE_KAFKA = ("flotilla", "kafka", "baseline")
 BESIDE_NATS = ("flotilla", *plan.NATS)
 PUBLISHED = (*BESIDE_KAFKA, *plan.NATS)
 PUBLISHED_IN_PRODUCTION = ("flotilla", "kafka", "kafka-sync", "baseline")
-PARTS = ("main", "tier", "production")
+PUBLISHED_PARTS = ("main", "production")
+PARTS = (*PUBLISHED_PARTS, "tier")
 CHART = "docs/images/benchmark.svg"
 
 
@@ -100,7 +101,7 @@ def method(results, names):
         sentence("Flotilla was at commit {commit}.", systems=["flotilla"]),
         sentence("Figures are medians of {rounds} rounds" + order, *warm, "failover"),
         sentence("Kafka was warmed up for {warm_up} s.", *warm, systems=["kafka"]),
-        sentence("A produce run lasts {seconds} s.", "produce", "mixed"),
+        sentence("A produce run lasts {seconds} s.", "produce"),
         sentence("A latency run lasts {latency_seconds} s.", "latency"),
         sentence("The backlog is {backlog} MB.", "read"),
         sentence("A run at the highest rate lasts {latency_seconds} s.", *short[:3]),
@@ -156,7 +157,7 @@ def headline_chart(results):
 
 def publish(results):
     """Writes the tables of each part whose results are complete."""
-    missing = {part: missing_rows(results, part) for part in PARTS}
+    missing = {part: missing_rows(results, part) for part in PUBLISHED_PARTS}
     absent = ", ".join(row for rows in missing.values() for row in rows)
     harness.expect(not all(missing.values()), f"measure these rows before publishing: {absent}")
     readme, page, other, texts = {}, {}, {}, {}
@@ -167,9 +168,6 @@ def publish(results):
         readme["headlines"] = table(results, plan.HEADLINES, BESIDE_KAFKA, targets=False)
         readme["method"] = page["method"] = method(results, row_names("main"))
         texts[Path(harness.ROOT, CHART)] = headline_chart(results)
-    if not missing["tier"]:
-        other["tier"] = "\n\n".join([table(results, plan.TABLES["tier"], PUBLISHED, targets=False),
-                                     method(results, row_names("tier"))])
     if not missing["production"]:
         other["production"] = production_tables(results)
     pages = {Path(harness.ROOT, "README.md"): readme,
