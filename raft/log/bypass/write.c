@@ -336,8 +336,12 @@ struct wal_round_result wal_bypass_write(struct wal *wal,
         combined_flush_build(wal, first);
     }
     if (result.runs == ERR_OK) {
-        (b->round.runs_first ? write_runs_first : write_together)(
-            &b->round, &batch, combined_flush_seal(b, first, header), &result);
+        struct env_file_op image = combined_flush_seal(b, first, header);
+        if (b->round.runs_first) {
+            write_runs_first(&b->round, &batch, image, &result);
+        } else {
+            write_together(&b->round, &batch, image, &result);
+        }
     }
     batch_close(&batch);
     if (result.runs == ERR_OK && result.image == ERR_OK) {
