@@ -55,6 +55,7 @@ image-test: deps-foreign image-archive engine
 kubernetes-test: image-archive engine
 	@./make/deps.sh dnsmasq-base python3-venv
 	@python3 tests/packaging/kubernetes_test.py --build $(B) --image $(IMAGE)
+HELM_SUITES := lifecycle
 KUBERNETES_TOOLS := $(abspath $(B))/kubernetes
 $(B)/kubernetes/bin/helm:
 	@$(REQUIRE_MICROMAMBA)
@@ -63,8 +64,10 @@ $(B)/kubernetes/bin/helm:
 helm-test: image-archive $(B)/kubernetes/bin/helm
 	@command -v containerd >/dev/null || ./make/deps.sh containerd
 	@./make/deps.sh containernetworking-plugins dnsmasq-base iproute2 python3-yaml
-	@PATH="$(KUBERNETES_TOOLS)/bin:$$PATH" /usr/bin/python3 tests/packaging/helm_test.py \
-	  --image $(IMAGE) --logs $(B)/helm-test
+	@for suite in $(or $(SUITE),$(HELM_SUITES)); do \
+	  PATH="$(KUBERNETES_TOOLS)/bin:$$PATH" /usr/bin/python3 tests/packaging/helm_test.py \
+	    --image $(IMAGE) --logs $(B)/helm-test --suite $$suite || exit; \
+	done
 testcontainers: deps-foreign image-archive engine
 	@python3 tests/packaging/testcontainers_test.py --image $(IMAGE)
 image-table: deps-foreign image-archive engine
