@@ -61,9 +61,12 @@ $(B)/kubernetes/bin/helm:
 	@$(REQUIRE_MICROMAMBA)
 	@micromamba create -q -y -p $(KUBERNETES_TOOLS) -c conda-forge kubernetes-helm=4.2 \
 	  kubernetes-server=1.34 kubernetes-client=1.34 etcd
-helm-test: image-archive $(B)/kubernetes/bin/helm
+$(B)/kubernetes/bin/coredns: | $(B)/kubernetes/bin/helm
+	@$(REQUIRE_MICROMAMBA)
+	@micromamba install -q -y -p $(KUBERNETES_TOOLS) -c conda-forge --freeze-installed coredns
+helm-test: image-archive $(B)/kubernetes/bin/helm $(B)/kubernetes/bin/coredns
 	@command -v containerd >/dev/null || ./make/deps.sh containerd
-	@./make/deps.sh containernetworking-plugins dnsmasq-base iproute2 python3-yaml
+	@./make/deps.sh containernetworking-plugins iproute2 iptables python3-yaml
 	@for suite in $(or $(SUITE),$(HELM_SUITES)); do \
 	  PATH="$(KUBERNETES_TOOLS)/bin:$$PATH" /usr/bin/python3 tests/packaging/helm_test.py \
 	    --image $(IMAGE) --logs $(B)/helm-test --suite $$suite || exit; \

@@ -1,6 +1,5 @@
 """A real Kubernetes cluster of one node: etcd, the API server, the controllers, the scheduler,
-a kubelet and containerd. dnsmasq serves the names of headless services. There is no kube-proxy,
-and nothing enforces network policies.
+a kubelet, containerd, kube-proxy and CoreDNS. Nothing enforces network policies.
 
 The caller must be in private network, mount and PID namespaces (see `isolate`), so that
 every process and mount ends with it."""
@@ -8,10 +7,8 @@ every process and mount ends with it."""
 import gzip
 import json
 import os
-import signal
 import subprocess
 import sys
-import threading
 from pathlib import Path
 
 from harness import ROOT, run, until
@@ -42,6 +39,18 @@ disable_apparmor = true
 [plugins."io.containerd.grpc.v1.cri".cni]
 bin_dir = "/usr/lib/cni"
 conf_dir = "%s"
+"""
+# As in most clusters, an address or a "no such name" answer is cached for 30 seconds.
+COREFILE = f""". {{
+    bind {ADDRESS}
+    errors
+    kubernetes cluster.local in-addr.arpa ip6.arpa {{
+        kubeconfig kubeconfig test
+        ttl 30
+    }}
+    cache 30
+    loadbalance
+}}
 """
 
 
@@ -89,7 +98,7 @@ class Node:
         self.start_runtime(image)
         self.start_control_plane()
         self.start_kubelet()
-        threading.Thread(target=self.serve_names, daemon=True).start()
+        self.start_services()
         return get("node", NODE)["status"]["nodeInfo"]["kubeletVersion"]
 
     def prepare_namespaces(self):
@@ -105,11 +114,12 @@ class Node:
             "link add pods address 02:00:00:00:00:01 type bridge",
             f"address add {ADDRESS}/24 dev pods",
             "link set pods up",
+            f"route add {SERVICE_SUBNET} dev pods",
         ):
             run(["ip", *command.split()])
 
     def start_runtime(self, image):
-        bridge = {"type": "bridge", "bridge": "pods", "isDefaultGateway": True,
+        bridge = {"type": "bridge", "bridge": "pods", "isDefaultGateway": True, "hairpinMode": True,
                   "ipam": {"type": "host-local", "subnet": POD_SUBNET}}  # fmt: skip
         self.write(
             "cni/pods.conflist", {"cniVersion": "0.4.0", "name": "pods", "plugins": [bridge]}
@@ -172,29 +182,16 @@ class Node:
         )  # fmt: skip
         self.wait(lambda: " Ready " in kubectl("get", "nodes"), "kubelet")
 
-    def serve_names(self):
-        """Publishes the ready endpoints of each service, as CoreDNS does for headless ones."""
-        server = self.spawn(
-            "dnsmasq", "--no-daemon", "--conf-file=/dev/null", "--no-resolv", "--no-hosts",
-            "--address=/#/", "--bind-interfaces", "--listen-address=" + ADDRESS,
-            "--addn-hosts=" + self.write("names", ""),
+    def start_services(self):
+        # A limit of 0 leaves the machine's connection tracking table alone.
+        self.spawn(
+            "kube-proxy", "--kubeconfig=kubeconfig", "--hostname-override=" + NODE,
+            "--masquerade-all", "--conntrack-max-per-core=0", "--oom-score-adj=1000",
         )  # fmt: skip
-        path = f"/apis/discovery.k8s.io/v1/namespaces/{self.namespace}/endpointslices"
-        watch = "?watch=1&resourceVersion=0&timeoutSeconds=86400"
-        command = ["kubectl", "get", "--raw", path + watch]
-        slices = {}
-        for line in subprocess.Popen(command, stdout=subprocess.PIPE).stdout:
-            event = json.loads(line)
-            metadata = event["object"]["metadata"]
-            service = metadata["labels"]["kubernetes.io/service-name"]
-            name = f"{service}.{self.namespace}.svc.cluster.local"
-            slices[metadata["name"]] = "".join(
-                f"{e['addresses'][0]} {e['targetRef']['name']}.{name} {name}\n"
-                for e in event["object"]["endpoints"] or []
-                if e["conditions"]["ready"] and event["type"] != "DELETED"
-            )
-            self.write("names", "".join(slices.values()))
-            server.send_signal(signal.SIGHUP)
+        self.spawn("coredns", "-conf", self.write("Corefile", COREFILE))
+        self.wait(lambda: API_ADDRESS.encode() in run(["iptables-save"]), "kube-proxy")
+        lookup = ["busybox", "nslookup", "-type=a", "kubernetes.default.svc.cluster.local", ADDRESS]
+        self.wait(lambda: API_ADDRESS.encode() in run(lookup, status=None), "coredns")
 
     def add_volumes(self, count):
         """Adds local volumes that belong to root, like newly formatted disks."""
