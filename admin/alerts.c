@@ -75,8 +75,8 @@ const struct alert alerts[] = {
     {"FlotillaNotFaultTolerant",
      "max by (of) (flotilla_cluster_survives_loss) == 0", "30m", "warning",
      "The cluster would not survive the loss of one {{ $labels.of }}",
-     "Partitions or the controller would have no majority. `flotilla cluster "
-     "health` names them, and the command that corrects this."},
+     "Partitions or the controller would have no majority, or a broker could "
+     "not restart. `flotilla cluster health` gives the cause and the remedy."},
     {"FlotillaIsrFlaps",
      "changes(flotilla_isr_changes_total{change=\"shrink\"}[30m]) > 4 and "
      "increase(flotilla_isr_changes_total{change=\"shrink\"}[10m]) > 0", "15m",
@@ -182,10 +182,16 @@ const struct alert alerts[] = {
     {"FlotillaCertificateExpires",
      "flotilla_certificate_expiry_timestamp_seconds - time() < 14 * 86400",
      "5m", "warning",
-     "The certificate of listener {{ $labels.listener }} of "
-     "{{ $labels.instance }} expires in {{ $value | humanizeDuration }}",
-     "Clients reject an expired certificate. Replace the file; the broker "
-     "reloads it automatically."},
+     "A certificate or CA of {{ $labels.instance }} "
+     "({{ or $labels.store $labels.listener }}) expires in "
+     "{{ $value | humanizeDuration }}",
+     "New connections fail once it has expired. `flotilla cluster health` "
+     "names the certificate. A listener reloads its files automatically."},
+    {"FlotillaRestartBlocked",
+     "flotilla_restart_blocked == 1", "5m", "warning",
+     "{{ $labels.instance }} could not rejoin the cluster after a restart",
+     "Its configuration or a file no longer loads, or its peer certificate is "
+     "invalid. `flotilla cluster health` gives the reason."},
     {"FlotillaBackupOld",
      "time() - max(flotilla_backup_timestamp_seconds > 0) > 26 * 3600",
      "5m", "warning",

@@ -201,9 +201,8 @@ static void add_cluster(struct gathering *g, struct broker_shard *s)
     n->kept = shard_disks_kept(s);
     n->erasure = broker_erasure_health(s->broker);
     n->node = broker_node(s->broker);
-    for (int i = 0; i < CONFIG_LISTENERS_MAX; i++) {
-        n->certificates[i] =
-            certificates_number(front_certificates(s->broker), i);
+    if (broker_self_check(s->broker) != NULL) {
+        n->self_check = self_check_copy(broker_self_check(s->broker));
     }
     n->is_controller = broker_controller(s->broker) == broker_node(s->broker);
     const struct audit_event *backup = image_audit(s->image)->last_backup;
@@ -444,6 +443,7 @@ void broker_stats_free(struct broker_stats *n)
     if (n != NULL) {
         net_stats_free(n->net);
         arena_free(&n->arena);
+        self_check_free(n->self_check);
         lags_free(&n->lags);
         link_stats_free(&n->links);
         topics_free(&n->topics);

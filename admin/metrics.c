@@ -246,11 +246,17 @@ static void http_connections(struct page *p, const struct broker_stats *n)
 
 static void certificates(struct page *p, const struct broker_stats *n)
 {
-    for (int i = 0; i < CONFIG_LISTENERS_MAX; i++) {
-        const struct certificate_stats *c = &n->certificates[i];
-        if (c->listener != NULL) {
-            page_number(p, SECONDS(c->expires_ms), c->listener);
-        }
+    const struct self_check *check = n->self_check;
+    for (int i = 0; check != NULL && i < check->n_certificates; i++) {
+        const struct certificate_expiry *c = &check->certificates[i];
+        page_number(p, SECONDS(c->expires_ms), c->listener, c->store);
+    }
+}
+
+static void restart_blocked(struct page *p, const struct broker_stats *n)
+{
+    if (n->self_check != NULL) {
+        page_count(p, self_findings_block_restart(n->self_check->findings));
     }
 }
 
@@ -719,8 +725,8 @@ const struct metric metrics[] = {
      cluster_problems},
     {"flotilla_cluster_survives_loss", GAUGE, {"of"}, "min", NULL,
      "1 if every partition and the controller would keep a majority without "
-     "any one broker, or any one rack. Absent with fewer than three brokers, "
-     "and for racks if there is only one.", survives_loss},
+     "any one broker, or any one rack, and every broker could restart. Absent "
+     "with fewer than three brokers, and for racks if there is only one.", survives_loss},
     {"flotilla_broker_unfit", GAUGE, {"broker", "cause"}, "max", NULL,
      "1 for each broker that is unfit to lead, until its backoff ends. Absent "
      "for the others.", unfit},
@@ -823,10 +829,14 @@ const struct metric metrics[] = {
      "POST and other methods. GET includes waiting for records.", http_seconds},
     {"flotilla_http_connections", GAUGE, {0}, EACH, NULL,
      "Open connections to http.listener and schema.registry.listener.", http_connections},
-    {"flotilla_certificate_expiry_timestamp_seconds", GAUGE, {"listener"}, EACH,
-     NULL,
-     "Expiry time of the listener's certificate, as Unix time.",
-     certificates},
+    {"flotilla_certificate_expiry_timestamp_seconds", GAUGE,
+     {"listener", "store"}, EACH, NULL,
+     "Expiry time of the listener's certificate, or of a CA above it if that "
+     "is earlier, as Unix time. With the label store, it is that of a "
+     "truststore's CAs, or of a link's client certificate.", certificates},
+    {"flotilla_restart_blocked", GAUGE, {0}, EACH, NULL,
+     "1 if the broker could not start again or rejoin the cluster, with its "
+     "current configuration and files.", restart_blocked},
     {"flotilla_throttled_total", COUNTER, {0}, EACH, "Throttled responses",
      "Responses throttled by a quota.", throttled},
     {"flotilla_throttled_seconds_total", COUNTER, {0}, EACH, NULL,

@@ -51,7 +51,8 @@ static void add_value(struct page *p, const char *value)
     }
 }
 
-/* Appends a label set such as {api="Fetch",le="0.1"}. `le` may be NULL. */
+/* Appends a label set such as {api="Fetch",le="0.1"}. `le` may be NULL. A
+ * label whose value is NULL is omitted. */
 static void add_labels(struct page *p, va_list values, const char *le)
 {
     const char *between = "{";
@@ -59,10 +60,14 @@ static void add_labels(struct page *p, va_list values, const char *le)
     va_copy(args, values);
     for (int i = 0; i < METRIC_LABELS_MAX && p->metric->labels[i] != NULL;
          i++) {
+        const char *value = va_arg(args, const char *);
+        if (value == NULL) {
+            continue;
+        }
         add_text(p, between);
         add_text(p, p->metric->labels[i]);
         add_text(p, "=\"");
-        add_value(p, va_arg(args, const char *));
+        add_value(p, value);
         add_text(p, "\"");
         between = ",";
     }

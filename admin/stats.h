@@ -12,8 +12,8 @@
 #include "broker/cluster_health.h"
 #include "broker/health.h"
 #include "broker/peers/fitness.h"
+#include "broker/self_check.h"
 #include "config/listeners.h"
-#include "auth/certificates.h"
 #include "http/server/stats.h"
 #include "metadata/limits.h"
 #include "net/wire/client_limit_stats.h"
@@ -41,7 +41,7 @@ struct broker_stats {
     struct net_stats *net;
     struct client_limit_stats client_limits;
     struct http_stats http;
-    struct certificate_stats certificates[CONFIG_LISTENERS_MAX];
+    struct self_check *self_check; /* NULL: none */
     struct raft_stats raft;
     struct partition_shard_stats partitions;
     struct topics topics;

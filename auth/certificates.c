@@ -44,6 +44,7 @@ struct certificate {
     /* `refused`: the last poll rejected the stores. `told`: the rejection has
      * been logged. */
     bool refused, told;
+    char refusal[768]; /* the reason that was logged */
     int64_t warned_ms; /* time of the last expiry warning */
     /* Results of the poll in progress. */
     struct tls_context *fresh;
@@ -374,6 +375,7 @@ static void report_rejection(struct certificate *c, bool asked)
     c->refused_crc = c->read.crc;
     if ((again || asked) && !c->told) {
         c->told = true;
+        memcpy(c->refusal, c->read.why, sizeof c->refusal);
         log_error("net",
                   "cannot reload the certificate, so the previous one stays in "
                   "use: %s listener=%s",
@@ -542,7 +544,8 @@ struct certificate_stats certificates_number(const struct certificates *all,
     if (i >= all->n || all->list[i].context == NULL) {
         return (struct certificate_stats){0};
     }
-    return (struct certificate_stats){
-        all->list[i].listener.name,
-        tls_context_expires_ms(all->list[i].context)};
+    const struct certificate *c = &all->list[i];
+    return (struct certificate_stats){c->listener.name,
+                                      tls_context_expires_ms(c->context),
+                                      c->refused && c->told ? c->refusal : ""};
 }

@@ -46,10 +46,12 @@ struct tls_context *certificates_take(const struct certificates *all,
  * lives as long as `all`. NULL if peers use plaintext. */
 struct tls_slot *certificates_of_peers(const struct certificates *all);
 
-/* A listener's certificate expiry, for monitoring. */
+/* A listener's certificate, for monitoring. */
 struct certificate_stats {
     const char *listener; /* NULL: no certificate at this index */
     int64_t expires_ms;   /* milliseconds since 1970 */
+    /* Why the changed files were not loaded, or "". */
+    const char *refusal;
 };
 struct certificate_stats certificates_number(const struct certificates *all,
                                              int i);

@@ -18,6 +18,7 @@
 #include "broker/clock/clock_monitor.h"
 #include "broker/tier/store_monitor.h"
 #include "broker/memory.h"
+#include "broker/self_check.h"
 #include "broker/disk/orphans.h"
 #include "broker/peers/peer_status.h"
 
@@ -664,6 +665,7 @@ void broker_free(struct broker *b)
         }
     }
     broker_reconfigure_free(b);
+    self_check_free(b->self_check);
     b->options.front->free_shared(b->front_shared);
     buffer_free(&b->bootstrap_users);
     buffer_free(&b->image_batches);

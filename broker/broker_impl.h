@@ -49,8 +49,9 @@ struct broker {
     struct fitness_monitor *fitness;
     struct clock_monitor *clock;
     struct store_monitor *store_monitor;
-    atomic_bool store_usable;    /* the verdict of store_monitor */
-    _Atomic uint64_t slow, busy; /* a bit for each shard: copy_rate.h */
+    struct self_check *self_check; /* self_check.h */
+    atomic_bool store_usable;      /* the verdict of store_monitor */
+    _Atomic uint64_t slow, busy;   /* a bit for each shard: copy_rate.h */
     struct move_limits move_limits;
     struct rate_limit *relocation_limit; /* disk/relocations.h */
     void *front_shared;

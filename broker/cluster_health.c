@@ -46,7 +46,10 @@ void cluster_health_add_broker(struct cluster_health *h,
                          b->unfit_detail));
     }
     if (!b->up && !b->drained) {
-        add(h, PROBLEM_BROKER_DOWN, b->node, "is down", "");
+        add(h, PROBLEM_BROKER_DOWN, b->node, "is down",
+            b->empty ? ": it has started with an empty data directory, and "
+                       "waits to rejoin"
+                     : "");
     }
     if (b->up && b->corrupt != NULL) {
         add(h, PROBLEM_CORRUPT, b->node,

@@ -52,6 +52,7 @@ struct broker_facts {
     node_id node;
     bool up;
     bool drained; /* the broker has no replicas left, and may be stopped */
+    bool empty;   /* it runs with an empty data directory, and waits to join */
     const char *unfit_cause, *unfit_detail; /* NULL: no fault detected */
     /* Details of each problem, possibly "". NULL if the broker does not have
      * the problem. */
@@ -103,6 +104,9 @@ struct health_walk {
 /* Whether `node` is up. Without a controller the metadata marks no broker as
  * down, so reachability is checked too. */
 bool shard_health_is_up(const struct broker_shard *s, node_id node);
+/* The warnings of broker/self_check.h, for the brokers that have reported. */
+struct self_warning *shard_self_warnings(const struct broker_shard *s,
+                                         bool detailed, struct arena *arena);
 /* Checks the next few partitions, on the shard's thread. Returns the work done,
  * or 0 when `health` has become complete. */
 int shard_health_step(struct broker_shard *s, struct health_walk *w);

@@ -102,6 +102,9 @@ void fault_tolerance_begin(struct fault_tolerance *t,
     add_members(t, brokers, n);
     find_possible_factors(t, brokers, n);
     for (int i = 0; i < n; i++) {
+        if (brokers[i].cannot_restart) {
+            t->survives_broker = t->survives_rack = false;
+        }
         if (brokers[i].votes) {
             voters[t->n_voters++] = brokers[i].node;
         }

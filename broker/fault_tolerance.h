@@ -1,6 +1,7 @@
 /* Decides whether the cluster would survive the loss of any one broker, and of
  * any one rack: whether every partition and the metadata group would keep a
- * majority. Pure. The results never make a cluster unhealthy.
+ * majority, and the lost brokers could rejoin. Pure. The results never make a
+ * cluster unhealthy.
  *
  * The verdicts count only replicas that are in sync. The warnings are about
  * placement alone, and name the command that corrects it. */
@@ -15,6 +16,7 @@ struct tolerance_broker {
     bool up, votes;
     bool dedicated; /* a dedicated controller */
     bool cordoned;
+    bool cannot_restart; /* self_check.h */
 };
 
 enum tolerance_warning {

@@ -16,6 +16,7 @@
 #include "metadata/limits.h"
 #include "metadata/member/call.h"
 #include "metadata/member/catchup.h"
+#include "metadata/member/empty_brokers.h"
 #include "metadata/member/heartbeat.h"
 #include "metadata/member/identity.h"
 #include "metadata/member/level_report.h"
@@ -57,6 +58,7 @@ struct metadata {
     struct calls calls;
     struct split_changes split_changes;
     struct audit_queue *audit_queue; /* NULL until the first event */
+    struct empty_brokers empty_brokers;
     struct heartbeat heartbeat;
     struct level_report level_report;
     struct quorum quorum;

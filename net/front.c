@@ -106,10 +106,14 @@ struct certificates *front_certificates(const struct broker *b)
     return ((struct shared *)broker_front_shared(b))->certificates;
 }
 
+const struct jwks *front_jwks(const struct broker *b)
+{
+    return ((struct shared *)broker_front_shared(b))->jwks;
+}
+
 struct oidc_provider *front_oidc(const struct broker *b)
 {
-    return jwks_console_provider(
-        ((struct shared *)broker_front_shared(b))->jwks);
+    return jwks_console_provider(front_jwks(b));
 }
 
 /* The listener's index in `listeners`, or -1. */

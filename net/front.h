@@ -48,6 +48,7 @@ struct admission *front_admission(const struct broker *b);
 int front_listener_number(const struct broker *b, const char *listener);
 bool front_is_gateway(const struct broker *b, const char *listener);
 struct certificates *front_certificates(const struct broker *b);
+const struct jwks *front_jwks(const struct broker *b);
 /* The listener's rules for mapping certificates to users
  * (auth/principal/principal.h), or NULL if certificates do not name its
  * users. */

@@ -30,6 +30,7 @@
 /* The longest that startup waits for an identity provider's keys before opening
  * the listeners. */
 #define AWAIT_MS 2000
+#define CONSOLE_TRUST "console.oidc.ssl.truststore.location"
 
 struct jwks;
 struct set {
@@ -156,6 +157,20 @@ struct jws_slot *jwks_of(const struct jwks *all, const char *listener)
     return NULL;
 }
 
+bool jwks_trust_at(const struct jwks *all, int i, struct jwks_trust *out)
+{
+    if (i >= all->n) {
+        return false;
+    }
+    const struct set *set = &all->list[i];
+    *out =
+        set->console != NULL
+            ? (struct jwks_trust){NULL, CONSOLE_TRUST, set->context}
+            : (struct jwks_trust){set->listener, "oauthbearer.sasl.jaas.config",
+                                  set->context};
+    return true;
+}
+
 /* ---- reading key sets (may run on a worker thread) ----------------------- */
 /* Parses the document into set->fresh, unless it is unchanged. */
 static void set_parse(struct set *set, const void *data, size_t size)
@@ -251,11 +266,10 @@ static enum err console_trust_read(struct set *set, struct env *env, char *why,
                                    size_t why_size)
 {
     const struct oidc_settings *s = &set->console->settings;
-    const struct https_trust trust = {
-        .path = s->truststore,
-        .password = s->truststore_password,
-        .server = "the identity provider",
-        .setting = "console.oidc.ssl.truststore.location"};
+    const struct https_trust trust = {.path = s->truststore,
+                                      .password = s->truststore_password,
+                                      .server = "the identity provider",
+                                      .setting = CONSOLE_TRUST};
     enum err e = https_trust_read(env, &trust, &set->context, why, why_size);
     set->console->context = set->context;
     return https_url_is_plain(s->issuer) && s->truststore[0] == '\0' ? ERR_OK

@@ -43,4 +43,13 @@ struct jws_slot *jwks_of(const struct jwks *all, const char *listener);
  * console has none. */
 struct oidc_provider *jwks_console_provider(const struct jwks *all);
 
+/* The truststore that verifies an identity provider. */
+struct jwks_trust {
+    const char *listener;        /* NULL: the console's provider */
+    const char *setting;         /* that names the truststore */
+    struct tls_context *context; /* NULL: the keys need none */
+};
+/* False if there is no key set at this index. */
+bool jwks_trust_at(const struct jwks *all, int i, struct jwks_trust *out);
+
 #endif

@@ -20,7 +20,7 @@ const char *tls_error_text(void)
 }
 
 /* ---- own certificate ----------------------------------------------------- */
-static int64_t time_ms(const ASN1_TIME *t)
+int64_t tls_time_ms(const ASN1_TIME *t)
 {
     struct tm tm;
     return ASN1_TIME_to_tm(t, &tm) == 1 ? (int64_t)timegm(&tm) * 1000 : 0;
@@ -39,8 +39,8 @@ static void compute_validity(struct tls_context *c,
         if (i > 0 && X509_check_issued(one, one) == X509_V_OK) {
             continue;
         }
-        int64_t begins = time_ms(X509_get0_notBefore(one));
-        int64_t ends = time_ms(X509_get0_notAfter(one));
+        int64_t begins = tls_time_ms(X509_get0_notBefore(one));
+        int64_t ends = tls_time_ms(X509_get0_notAfter(one));
         c->begins_ms = begins > c->begins_ms ? begins : c->begins_ms;
         c->expires_ms = ends < c->expires_ms ? ends : c->expires_ms;
     }

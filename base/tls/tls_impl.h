@@ -35,5 +35,9 @@ void tls_failure_text(const struct tls_failure *f, char *out, size_t size);
 BIO_METHOD *tls_bio_new(void);
 /* Returns OpenSSL's last error as text, and clears its error queue. */
 const char *tls_error_text(void);
+/* Milliseconds since 1970, or 0 if the time is malformed. */
+int64_t tls_time_ms(const ASN1_TIME *t);
+/* Whether the subjectAltName has this host name or IP address. */
+bool tls_names_host(X509 *certificate, const char *host);
 
 #endif

@@ -384,13 +384,18 @@ bool tls_session_subject(const struct tls_session *s, char **out)
     return true;
 }
 
+bool tls_names_host(X509 *certificate, const char *host)
+{
+    return X509_check_ip_asc(certificate, host, 0) == 1 ||
+           X509_check_host(certificate, host, 0, HOST_FLAGS, NULL) == 1;
+}
+
 bool tls_session_is_host(const struct tls_session *s, const char *host)
 {
     X509 *shown = s->plain ? NULL : SSL_get0_peer_certificate(s->ssl);
     bool is = shown != NULL && SSL_get_verify_result(s->ssl) == X509_V_OK &&
               X509_check_purpose(shown, X509_PURPOSE_SSL_SERVER, 0) == 1 &&
-              (X509_check_ip_asc(shown, host, 0) == 1 ||
-               X509_check_host(shown, host, 0, HOST_FLAGS, NULL) == 1);
+              tls_names_host(shown, host);
     ERR_clear_error();
     return is;
 }

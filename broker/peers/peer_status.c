@@ -15,6 +15,7 @@
 #include "broker/peers/fitness_monitor.h"
 #include "broker/shard/copy_rate.h"
 #include "broker/shard/shard_stalls.h"
+#include "metadata/member/empty_brokers.h"
 #include "raft/host/broker_status.h"
 #include "raft/peer/rpc_overtake.h"
 #include "raft/recovery/catchup.h"
@@ -38,7 +39,7 @@ struct neighbour {
     node_id node;
     struct rpc_call call, overtaking;
     uint64_t responded_ms;
-    bool asking, reached, silent, spoke;
+    bool asking, reached, silent, spoke, empty;
     uint64_t gone_ms;
     struct peer_report word;
 };
@@ -138,6 +139,7 @@ static void publish_all(struct peer_status_exchange *desk)
             .node = other->node,
             .reached = other->reached,
             .silent = other->silent,
+            .empty = other->empty,
             .word = other->spoke ? &other->word : NULL};
     }
     for (int i = 0; i < n; i++) {
@@ -171,6 +173,17 @@ static bool is_partly_full(struct data_dirs *dirs)
            disk_space_level(data_dir(dirs, 0)->space) == DISK_ROOM;
 }
 
+static bool findings_changed(const struct peer_status_exchange *desk)
+{
+    const struct self_check *check = desk->broker->self_check;
+    const struct peer_report *own = &desk->own;
+    return check != NULL &&
+           (own->restart_problem == NULL ||
+            strcmp(own->restart_problem, check->findings.restart_problem) !=
+                0 ||
+            strcmp(own->warnings, check->findings.warnings) != 0);
+}
+
 static void own_renew(struct peer_status_exchange *desk)
 {
     struct broker *b = desk->broker;
@@ -187,6 +200,11 @@ static void own_renew(struct peer_status_exchange *desk)
     desk->own.diverged = atomic_load(&b->has_diverged_files);
     desk->own.slow = copy_rate_is_slow(b);
     desk->own.busy = copy_rate_is_busy(b);
+    if (b->self_check != NULL) {
+        const struct self_findings *found = &b->self_check->findings;
+        desk->own.restart_problem = mem_strdup(found->restart_problem);
+        desk->own.warnings = mem_strdup(found->warnings);
+    }
     DL_FOREACH(desk->neighbours, other)
     {
         if (other->reached) {
@@ -385,6 +403,10 @@ static void update_neighbours(struct peer_status_exchange *desk)
             desk->changed = true;
         }
         neighbour_reached(other, transport_peer_is_up(s->transport, node));
+        bool empty = desk->broker->metadata != NULL &&
+                     empty_brokers_have(desk->broker->metadata, node);
+        desk->changed |= other->empty != empty;
+        other->empty = empty;
     }
 }
 
@@ -422,7 +444,7 @@ static void exchange_tick(struct peer_status_exchange *desk)
     update_neighbours(desk);
     update_seats(desk);
     desk->own_changed =
-        desk->own_changed ||
+        desk->own_changed || findings_changed(desk) ||
         desk->own.uses_store != atomic_load(&desk->broker->store_usable) ||
         desk->own.lacks_store != lacks_store ||
         desk->own.full != data_dirs_any_full(desk->broker->dirs) ||

@@ -20,7 +20,9 @@
  * Older releases omit all flags but the first. A broker whose first data
  * directory has space while another is full adds u8 1, and a list of the
  * partitions in full directories (16-byte topic id, i32 partition); any other
- * broker adds u8 0. Later releases may append to both messages. */
+ * broker adds u8 0. A broker that checks itself (self_check.h) then adds u8 1,
+ * and the texts of its restart problem and of its warnings. Later releases may
+ * append to both messages. */
 #ifndef BROKER_PEERS_PEER_STATUS_H
 #define BROKER_PEERS_PEER_STATUS_H
 
@@ -28,6 +30,7 @@
 
 #include "base/buffer.h"
 #include "broker/peers/fitness.h"
+#include "broker/self_check.h"
 #include "raft/group.h"
 
 /* The replicas of a partition that are not in sync. A broker whose own replica
@@ -68,6 +71,7 @@ struct peer_report {
     bool uses_store;  /* its latest check of the object store has passed */
     bool lacks_store; /* health_lacks_store */
     bool recovering;  /* raft_host_is_recovering on a shard, or it stops */
+    char *restart_problem, *warnings; /* as in self_findings */
 };
 /* Frees the contents of the report, but not the struct itself. */
 void peer_report_free(struct peer_report *word);
@@ -93,6 +97,7 @@ struct peer_status_broker {
     bool reached; /* the local broker can reach `node` */
     bool silent;  /* the broker runs an older release, which sends no reports */
     bool votes;   /* in the metadata group */
+    bool empty;   /* empty_brokers_have, on the local broker */
     /* NULL: the broker has sent no report since it came up */
     const struct peer_report *word;
     struct fitness fitness;
@@ -112,6 +117,12 @@ bool peer_status_is_gone(const struct peer_status_view *view, node_id node);
 bool peer_status_is_reached(const struct peer_status_view *view, node_id node);
 /* Whether the broker is a voter of the metadata group. */
 bool peer_status_votes(const struct peer_status_view *view, node_id node);
+/* Whether the broker runs with an empty data directory, and waits to join. Only
+ * its seeds know. */
+bool peer_status_is_empty(const struct peer_status_view *view, node_id node);
+/* False if the broker has sent no report. The texts live as long as `view`. */
+bool peer_status_findings(const struct peer_status_view *view, node_id node,
+                          struct self_findings *out);
 /* Whether the leader reports the replica on `node` as in sync. */
 bool peer_status_is_in_sync(const struct peer_status_view *view,
                             const struct partition_id *id, node_id leader,

@@ -10,6 +10,7 @@
 #include "raft/limits.h"
 
 #define FORMAT 1
+#define HAS_FINDINGS 1
 #define LAG_BYTES_MIN 21
 #define PARTITION_ID_BYTES 20
 
@@ -40,6 +41,8 @@ void peer_report_free(struct peer_report *word)
     mem_free(word->vague.nodes);
     mem_free(word->lags);
     mem_free(word->full_replicas);
+    mem_free(word->restart_problem);
+    mem_free(word->warnings);
     memset(word, 0, sizeof *word);
 }
 
@@ -127,6 +130,11 @@ void peer_report_encode(const struct peer_report *word, struct buffer *out)
             codec_put_i32(out, word->full_replicas[i].partition);
         }
     }
+    if (word->restart_problem != NULL) {
+        codec_put_u8(out, HAS_FINDINGS);
+        codec_put_text(out, word->restart_problem);
+        codec_put_text(out, word->warnings);
+    }
 }
 
 static void get_nodes(struct reader *r, struct peer_status_nodes *out)
@@ -193,6 +201,10 @@ enum err peer_report_decode(const uint8_t *in, size_t size,
     if (out->partly_full) {
         get_full_replicas(&r, out);
     }
+    if (r.left > 0 && codec_get_u8(&r) == HAS_FINDINGS) {
+        out->restart_problem = text_copy(codec_get_text(&r));
+        out->warnings = text_copy(codec_get_text(&r));
+    }
     if (!codec_ok(&r)) {
         peer_report_free(out);
         return ERR_INVALID;
@@ -204,7 +216,8 @@ enum err peer_report_decode(const uint8_t *in, size_t size,
 struct view_broker {
     node_id node;
     bool gone, reached, silent, heard, full, corrupt, tight, diverged;
-    bool uses_store, lacks_store, partly_full, votes;
+    bool uses_store, lacks_store, partly_full, votes, empty;
+    char *restart_problem, *warnings;
     struct fitness fitness;
     struct peer_status_nodes vague;
 };
@@ -297,6 +310,11 @@ static void fill_broker(struct view_broker *out,
     out->reached = b->reached;
     out->silent = b->silent;
     out->votes = b->votes;
+    out->empty = b->empty;
+    if (b->word != NULL && b->word->restart_problem != NULL) {
+        out->restart_problem = mem_strdup(b->word->restart_problem);
+        out->warnings = mem_strdup(b->word->warnings);
+    }
     out->fitness = b->fitness;
     out->heard = b->word != NULL;
     out->full = b->word != NULL && b->word->full;
@@ -361,6 +379,8 @@ void peer_status_view_unref(struct peer_status_view *view)
     }
     for (int i = 0; i < view->n_brokers; i++) {
         mem_free(view->brokers[i].vague.nodes);
+        mem_free(view->brokers[i].restart_problem);
+        mem_free(view->brokers[i].warnings);
     }
     mem_free(view->brokers);
     mem_free(view->recovering.nodes);
@@ -396,6 +416,23 @@ bool peer_status_votes(const struct peer_status_view *view, node_id node)
 {
     const struct view_broker *b = find(view, node);
     return b != NULL && b->votes;
+}
+
+bool peer_status_is_empty(const struct peer_status_view *view, node_id node)
+{
+    const struct view_broker *b = find(view, node);
+    return b != NULL && b->empty;
+}
+
+bool peer_status_findings(const struct peer_status_view *view, node_id node,
+                          struct self_findings *out)
+{
+    const struct view_broker *b = find(view, node);
+    if (b == NULL || !(b->heard || b->silent)) {
+        return false;
+    }
+    *out = (struct self_findings){b->restart_problem, b->warnings};
+    return true;
 }
 
 struct fitness peer_status_fitness(const struct peer_status_view *view,

@@ -18,7 +18,8 @@ bool shard_health_is_up(const struct broker_shard *s, node_id node)
 {
     return shard_broker_is_up(s, node) &&
            (!atomic_load(&s->broker->controller_lost) ||
-            peer_status_is_reached(s->peer_status, node));
+            (peer_status_is_reached(s->peer_status, node) &&
+             !peer_status_is_empty(s->peer_status, node)));
 }
 
 static bool is_silent(const void *shard, node_id node)
@@ -94,6 +95,7 @@ static void add_broker(struct broker_shard *s, struct health_walk *w,
         .up = shard_health_is_up(s, node),
         .drained = image_drain(s->image, node) >= DRAIN_REPLICAS &&
                    !is_missed(w, node),
+        .empty = peer_status_is_empty(s->peer_status, node),
         .corrupt = peer_status_is_corrupt(s->peer_status, node) ? "" : NULL,
         .diverged = peer_status_has_diverged(s->peer_status, node),
         .disk_full = peer_status_is_full(s->peer_status, node) ? "" : NULL};
@@ -113,16 +115,41 @@ static void begin_tolerance(const struct broker_shard *s, struct health_walk *w)
     n = n < LIMIT_BROKERS ? n : LIMIT_BROKERS;
     for (int i = 0; i < n; i++) {
         node_id node = brokers[i]->node;
+        struct self_findings found;
         list[i] = (struct tolerance_broker){
             .node = node,
             .rack = brokers[i]->rack,
             .up = shard_health_is_up(s, node),
             .votes = peer_status_votes(s->peer_status, node),
             .dedicated = is_dedicated_controller(brokers[i]),
-            .cordoned = image_is_cordoned(s->image, node)};
+            .cordoned = image_is_cordoned(s->image, node),
+            .cannot_restart =
+                peer_status_findings(s->peer_status, node, &found) &&
+                self_findings_block_restart(found)};
     }
     w->tolerance = arena_zalloc(w->health.arena, sizeof *w->tolerance);
     fault_tolerance_begin(w->tolerance, list, n);
+}
+
+struct self_warning *shard_self_warnings(const struct broker_shard *s,
+                                         bool detailed, struct arena *arena)
+{
+    const struct image_broker *const *brokers = NULL;
+    struct broker_findings list[LIMIT_BROKERS];
+    struct self_findings own;
+    int n = image_brokers(s->image, &brokers), n_found = 0;
+    /* The brokers of the simulator and of unit tests do not check themselves.
+     */
+    if (!peer_status_findings(s->peer_status, broker_node(s->broker), &own) ||
+        own.restart_problem == NULL) {
+        return NULL;
+    }
+    for (int i = 0; i < n && n_found < LIMIT_BROKERS; i++) {
+        struct broker_findings *b = &list[n_found];
+        b->node = brokers[i]->node;
+        n_found += peer_status_findings(s->peer_status, b->node, &b->findings);
+    }
+    return self_warnings_of(list, n_found, detailed, arena);
 }
 
 int shard_health_step(struct broker_shard *s, struct health_walk *w)

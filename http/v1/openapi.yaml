@@ -440,7 +440,7 @@ paths:
                   survives_rack_loss: {type: boolean, description: Absent without several racks}
                   warnings:
                     type: array
-                    description: Placements that would not survive such a loss
+                    description: Placements that would not survive such a loss, brokers that could not restart, and expiring certificates
                     items:
                       type: object
                       required: [kind, reason]

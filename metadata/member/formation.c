@@ -242,12 +242,12 @@ void formation_serve(void *arg, struct rpc_request *request, node_id from,
     int n = 0;
     bool formed = m->formation == NULL;
     bool complete = formed || claim_of(m->formation, claim, &n);
-    (void)from;
     if (size != 1 || body[0] != FORMATION_FORMAT || m->refused) {
         rpc_respond(request, m->refused ? ERR_NOT_READY : ERR_INVALID, NULL, 0);
         return;
     }
     if (formed) {
+        empty_brokers_note(m, from);
         n = m->identity.n_members;
         memcpy(claim, m->identity.members, sizeof claim);
     }

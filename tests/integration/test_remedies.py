@@ -52,6 +52,7 @@ def test_each_outage_has_a_next_step(start_cluster: Start) -> None:
     cluster.end(3, signal.SIGTERM)
     found = comes_to(lambda: steps(cluster, 1), lambda text: "node replace-disk 3`" in text)
     assert "`flotilla partition force-recover single --dry-run`" in found
+    assert "--lose-data" in found
     assert "--until-healthy" in found
     assert "cluster force-recover" not in found
 

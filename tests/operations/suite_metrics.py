@@ -36,6 +36,7 @@ BY_MONITORING = {
 }  # fmt: skip
 BY_UNFIT_BROKER = {"flotilla_broker_unfit", "flotilla_demoted_brokers"}  # test_unfit_broker.py
 BY_STUCK_CLIENTS = {"flotilla_stuck_connections"}  # test_stuck_clients.py
+BY_RESTART_CHECK = {"flotilla_restart_blocked"}  # test_restart_check.py
 BY_CONNECTION_LIMITS = {  # test_connection_limits.py
     "flotilla_connection_limit",
     "flotilla_connections_rejected_total",
@@ -85,7 +86,7 @@ class Metrics(Monitoring):
         self.http_port = free_ports(self.cluster.port + 20, len(NODES))
         self.cluster.defines.append("http.listener=127.0.0.1:%d" % self.http_port)
         self.compared = BY_MONITORING | BY_UNFIT_BROKER | BY_SCHEDULED_JOBS | BY_TIER
-        self.compared |= BY_STUCK_CLIENTS | BY_CONNECTION_LIMITS
+        self.compared |= BY_STUCK_CLIENTS | BY_CONNECTION_LIMITS | BY_RESTART_CHECK
         self.compared |= BY_EXPORTER | BY_REGISTRY | BY_IO_CLASSES
 
     def all(self):

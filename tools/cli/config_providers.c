@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "base/buffer.h"
 #include "base/limits.h"
@@ -23,6 +24,7 @@ struct property {
 
 struct providers {
     struct property *first;
+    bool read_a_stream;
 };
 
 /* `${provider:path:key}`; the path may be missing. */
@@ -303,7 +305,20 @@ static bool read_reference(const char *at, struct reference *r,
                      (second != NULL ? second : colon) + 1, to);
 }
 
-char *providers_fill(const struct providers *p, const char *value, char *why,
+bool path_is_stream(const char *path)
+{
+    struct stat st;
+    return strcmp(path, "-") == 0 ||
+           (stat(path, &st) == 0 && !S_ISREG(st.st_mode) &&
+            !S_ISDIR(st.st_mode));
+}
+
+bool providers_read_a_stream(const struct providers *p)
+{
+    return p->read_a_stream;
+}
+
+char *providers_fill(struct providers *p, const char *value, char *why,
                      size_t why_size)
 {
     struct buffer out;
@@ -330,6 +345,7 @@ char *providers_fill(const struct providers *p, const char *value, char *why,
                      (int)(end - next), next, r.provider);
             continue;
         }
+        p->read_a_stream |= path_is_stream(r.path);
         char *found = look_up(p, &r, phrase, sizeof phrase);
         ok = found != NULL;
         if (ok) {

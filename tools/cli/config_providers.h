@@ -16,7 +16,11 @@ bool providers_take(struct providers *p, const char *key, const char *value);
 /* Returns `value` with its references resolved; free it with mem_free. On
  * failure, returns NULL with the reason in `why`. On success, `why` is a
  * warning or "". */
-char *providers_fill(const struct providers *p, const char *value, char *why,
+char *providers_fill(struct providers *p, const char *value, char *why,
                      size_t why_size);
+/* Whether `path` is a pipe or a device, and whether providers_fill has read
+ * one. */
+bool path_is_stream(const char *path);
+bool providers_read_a_stream(const struct providers *p);
 
 #endif

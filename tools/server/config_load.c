@@ -247,6 +247,11 @@ static void begin_elsewhere(struct load *load)
 
 static void end_elsewhere(struct load *load)
 {
+    if (load->out != NULL) {
+        const char *path = cli_value(load->cli, "config", NULL);
+        load->out->read_a_stream = providers_read_a_stream(load->providers) ||
+                                   (path != NULL && path_is_stream(path));
+    }
     broker_config_elsewhere(load->config, &(struct config_elsewhere){0});
     providers_free(load->providers);
     load->providers = NULL;

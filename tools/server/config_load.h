@@ -15,6 +15,8 @@ struct config_loaded {
      * it was read. */
     struct broker_config *asked;
     char refusal[1024];
+    /* A part came from a pipe or a device, which cannot be read again. */
+    bool read_a_stream;
     struct buffer told; /* for config_loaded_tell */
 };
 

@@ -29,6 +29,7 @@
 #include "tools/server/known_hosts.h"
 #include "tools/server/notify.h"
 #include "tools/server/reload.h"
+#include "tools/server/self_monitor.h"
 #include "tools/server/server_check.h"
 #include "tools/server/tier_store.h"
 #include "tools/version.h"
@@ -59,6 +60,8 @@ struct server {
     struct broker *broker;
     struct object_store *store;
     struct reload *reload;
+    struct self_monitor *self_monitor;
+    bool read_a_stream; /* as in config_loaded */
     unsigned n_shards;
     struct env *envs[BROKER_SHARDS_MAX];
     struct env *admin_env;
@@ -107,6 +110,7 @@ static void on_ready(void *arg, struct broker *broker)
 {
     struct server *s = arg;
     s->ready = true;
+    self_monitor_check(s->self_monitor); /* the metadata is current now */
     env_timer_stop(&s->waiting);
     admin_serving(s->admin);
     /* tools that start Kafka in containers wait for this wording */
@@ -250,11 +254,13 @@ static void on_signal(void *arg, int signo)
     if (signo == SIGHUP) {
         if (s->n_signals == 0) {
             reload_begin(s->reload);
+            self_monitor_check(s->self_monitor);
         }
         return;
     }
     s->n_signals++;
     reload_stop(s->reload);
+    self_monitor_stop(s->self_monitor);
     notify("STOPPING=1\nSTATUS=Transferring leadership");
     log_info("server", s->n_signals == 1 ? "stopping" : "stopping now");
     if (s->n_signals > 2) {
@@ -418,6 +424,8 @@ static void serve(struct server *s)
     s->broker = broker_start(&options);
     s->reload = reload_new(s->cli, s->envs[0], s->broker, s->asked);
     s->asked = NULL;
+    s->self_monitor = self_monitor_new(s->read_a_stream ? NULL : s->cli,
+                                       s->envs[0], s->broker);
     s->started = (struct env_deferred){.cb = on_started, .arg = s};
     env_defer(s->envs[0], &s->started);
     env_timer_init(s->envs[0], &s->waiting, on_waiting, s);
@@ -430,6 +438,7 @@ static void serve(struct server *s)
         env_uv_thread_join(s->envs[i]);
     }
     env_timer_stop(&s->waiting);
+    self_monitor_stop(s->self_monitor);
     stop_admin(s);
     watchdog_free(s->watchdog);
     broker_free(s->broker);
@@ -441,6 +450,7 @@ static void serve(struct server *s)
         env_uv_free(s->envs[i]);
     }
     reload_free(s->reload);
+    self_monitor_free(s->self_monitor);
 }
 
 /* False: it is refused, and why was told. */
@@ -459,6 +469,7 @@ static bool configure(struct server *s)
     }
     s->config = loaded.config;
     s->asked = loaded.asked;
+    s->read_a_stream = loaded.read_a_stream;
     buffer_free(&loaded.told);
     return true;
 }

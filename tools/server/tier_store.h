@@ -9,5 +9,8 @@
  * false, with a sentence in `why`, if the settings are invalid. */
 bool tier_store_open(const struct broker_config *config,
                      struct object_store **out, char *why, size_t why_size);
+/* The truststore that verifies the store. NULL if there is no S3 store, or it
+ * uses the system's CAs. */
+const char *tier_store_ca_file(const struct broker_config *config);
 
 #endif

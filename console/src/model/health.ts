@@ -17,7 +17,7 @@ async function loadHealth() {
     up: brokers_up,
     down: brokers.length - brokers_up,
     problems,
-    placementWarnings: cluster.warnings,
+    clusterWarnings: cluster.warnings,
     tolerance: tolerance(cluster.survives_broker_loss, cluster.survives_rack_loss),
   };
 }

@@ -4,6 +4,7 @@
 
 #include "base/env/env_clock.h"
 #include "broker/health.h"
+#include "broker/peers/peer_status.h"
 #include "net/api/api.h"
 #include "net/front.h"
 #include "net/wire/admission.h"
@@ -12,6 +13,7 @@ struct self_call {
     struct api_metadata_step step;
     describe_broker_done *done;
     struct health health;
+    bool checks_itself;
 };
 
 /* Runs on shard 0. */
@@ -20,6 +22,7 @@ static void check_health(struct api_metadata_step *step, struct metadata *m)
     struct self_call *call = (struct self_call *)step;
     (void)m;
     broker_health(step->task.to->broker, &call->health);
+    call->checks_itself = broker_self_check(step->task.to->broker) != NULL;
     api_metadata_done(&step->call);
 }
 
@@ -44,12 +47,25 @@ static struct wire_str rejecting_limits(struct request *rq)
     return wire_str_of(arena_strdup(&rq->arena, names));
 }
 
+static void add_empty_brokers(struct request *rq,
+                              struct describe_broker_response *out)
+{
+    const struct image_broker *const *brokers = NULL;
+    int n = image_brokers(rq->shard->image, &brokers);
+    out->empty_brokers = api_alloc(rq, (size_t)n, sizeof *out->empty_brokers);
+    for (int i = 0; i < n; i++) {
+        if (peer_status_is_empty(rq->shard->peer_status, brokers[i]->node)) {
+            out->empty_brokers[out->n_empty_brokers++] = brokers[i]->node;
+        }
+    }
+}
+
 static void health_back(struct api_metadata_step *step)
 {
     const struct self_call *call = (struct self_call *)step;
     struct request *rq = step->rq;
     struct erasure_health erasure = broker_erasure_health(rq->shard->broker);
-    const struct describe_broker_response out = {
+    struct describe_broker_response out = {
         .node_id = broker_node(rq->shard->broker),
         .wall_clock_ms = env_machine_ms(rq->shard->env),
         .not_ready_reason = why_not_ready(call),
@@ -61,7 +77,9 @@ static void health_back(struct api_metadata_step *step)
             erasure.status.age_ms > 0 ? erasure_wait_text(erasure.status.wait)
                                       : ""),
         .erasure_needs_finalization = erasure.status.needs_level,
-        .rejecting_limits = rejecting_limits(rq)};
+        .rejecting_limits = rejecting_limits(rq),
+        .checks_itself = call->checks_itself};
+    add_empty_brokers(rq, &out);
     call->done(rq, &out);
 }
 

@@ -41,6 +41,27 @@ static int health_step(struct api_walk *walk)
                              &((struct health_call *)walk)->check);
 }
 
+/* Allocates the warnings, with space for those of add_tolerance. The details
+ * quote the configuration, so they need the permission to read it. */
+static void add_self_warnings(struct request *rq,
+                              struct describe_cluster_response *out)
+{
+    bool detailed =
+        (access_cluster_operations(rq) & (1 << ACCESS_DESCRIBE_CONFIGS)) != 0;
+    const struct self_warning *first =
+        shard_self_warnings(rq->shard, detailed, &rq->arena);
+    size_t n = TOLERANCE_WARNINGS;
+    for (const struct self_warning *w = first; w != NULL; w = w->next) {
+        n++;
+    }
+    out->warnings = api_alloc(rq, n, sizeof *out->warnings);
+    for (const struct self_warning *w = first; w != NULL; w = w->next) {
+        out->warnings[out->n_warnings++] =
+            (struct describe_cluster_response_warning){wire_str_of(w->kind),
+                                                       wire_str_of(w->reason)};
+    }
+}
+
 static void add_tolerance(struct health_call *call)
 {
     const struct fault_tolerance *t = call->check.tolerance;
@@ -49,8 +70,7 @@ static void add_tolerance(struct health_call *call)
     if (t->n_racks > 1) {
         out->survives_rack_loss = wire_str_of(t->survives_rack ? "yes" : "no");
     }
-    out->warnings =
-        api_alloc(call->walk.rq, TOLERANCE_WARNINGS, sizeof *out->warnings);
+    add_self_warnings(call->walk.rq, out);
     for (int i = 0; i < TOLERANCE_WARNINGS; i++) {
         if (t->warnings[i] != NULL) {
             out->warnings[out->n_warnings++] =

@@ -4,6 +4,7 @@
 #include "net/api/topics/describe_replicas.h"
 
 #include "broker/shard/shard_salvage.h"
+#include "metadata/placement/replace_disk.h"
 #include "net/route/partition_api.h"
 #include "partition/load/survey.h"
 
@@ -144,6 +145,8 @@ static void part_next(struct partition_fan *fan, int t, int p)
     if (out->error_code == KAFKA_NONE) {
         struct replica_part *part = api_alloc(fan->rq, 1, sizeof *part);
         part->out = out;
+        out->is_lost = image_has_lost(fan->rq->shard->image, &id,
+                                      broker_node(fan->rq->shard->broker));
         partition_step_begin(fan, &part->step, &id, part_start, part_back);
     }
 }

@@ -274,6 +274,14 @@ def test_forgotten_renewals(r, tmp_path):
     r.outage("CertificateExpires BackupOld", minutes=27 * 60)
 
 
+def test_broken_configuration(r):
+    cluster = r.start(1)
+    r.healthy("restart_blocked")
+    with open(cluster.path(1, "server.properties"), "a", encoding="utf-8") as file:
+        file.write("num.partitions=many\n")
+    r.outage("RestartBlocked", nonzero("restart_blocked"))
+
+
 # ---- disks
 
 

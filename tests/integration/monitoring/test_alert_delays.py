@@ -52,6 +52,7 @@ CASES = [
                       'memory_max_bytes{use="requests"}': "100x20"}, 11, 16),
     ("FilesUsedUp", {"process_open_fds": "1 95x9 1", "process_max_fds": "100x12"}, 6, 11),
     ("CertificateExpires", {"certificate_expiry_timestamp_seconds": "1209630x9 1e8"}, 6, 10),
+    ("RestartBlocked", {"restart_blocked": "0 1x9 0"}, 6, 11),
     ("BackupOld", {"backup_timestamp_seconds": "30x1569 94000"}, 1566, 1570),
     ("ProduceFails", {'request_errors_total{api="Produce",error="NOT_ENOUGH_REPLICAS"}':
                       "0+1x10 10x9"}, 6, 16),

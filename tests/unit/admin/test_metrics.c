@@ -155,7 +155,9 @@ static struct broker_stats *some_numbers(void)
     }
     n->net->bytes_out = n->net->memory = n->net->memory_max = 12;
     n->net->throttled = n->net->throttled_ms = n->net->faults = 13;
-    n->certificates[0] = (struct certificate_stats){"SSL", 5000};
+    static struct certificate_expiry expiry = {"SSL", "ssl.truststore", 5000};
+    n->self_check = self_check_copy(&(struct self_check){
+        .findings = {"A problem.", ""}, .n_certificates = 1, &expiry});
     n->partitions.read_bytes = n->partitions.read_bytes_max = 14;
     n->partitions.recycled_segments = 17;
     n->partitions.cached_bytes = n->partitions.device_bytes = 15;

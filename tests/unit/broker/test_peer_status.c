@@ -156,6 +156,27 @@ START_TEST(bytes)
 }
 END_TEST
 
+START_TEST(findings_of_an_older_release_are_unknown)
+{
+    struct buffer b = {0};
+    struct peer_report out,
+        in = {.restart_problem = mem_strdup(""), .warnings = mem_strdup("w")};
+    peer_report_encode(&in, &b);
+    ck_assert_int_eq(peer_report_decode(b.data, b.size, &out), ERR_OK);
+    ck_assert_str_eq(out.restart_problem, "");
+    ck_assert_str_eq(out.warnings, "w");
+    peer_report_free(&out);
+    size_t older = b.size - 6;
+    for (size_t size = older + 1; size < b.size; size++) {
+        ck_assert_int_eq(peer_report_decode(b.data, size, &out), ERR_INVALID);
+    }
+    ck_assert_int_eq(peer_report_decode(b.data, older, &out), ERR_OK);
+    ck_assert(out.restart_problem == NULL && out.warnings == NULL);
+    peer_report_free(&in);
+    buffer_free(&b);
+}
+END_TEST
+
 /* Beyond the limit of named partitions, the lagging brokers are still
  * reported. */
 START_TEST(too_many_to_be_named)
@@ -213,6 +234,7 @@ int main(void)
     tcase_add_test(tc, in_sync_only_if_nobody_objects);
     tcase_add_test(tc, a_leader_that_has_not_spoken);
     tcase_add_test(tc, bytes);
+    tcase_add_test(tc, findings_of_an_older_release_are_unknown);
     tcase_add_test(tc, a_full_directory_affects_only_its_replicas);
     tcase_add_test(tc, too_many_to_be_named);
     suite_add_tcase(s, tc);

@@ -3,11 +3,13 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "metadata/limits.h"
 #include "schema/describe_broker.h"
 #include "tools/cli/row.h"
 #include "tools/client/address.h"
 #include "tools/client/metadata.h"
 #include "tools/client/request.h"
+#include "tools/commands/partition/move_state.h"
 
 #define SKEW_MAX_MS 5000
 #define REQUEST_MS 2000
@@ -20,6 +22,9 @@ struct self {
     int64_t least_offset_ms, most_offset_ms;
     char not_ready[512]; /* the reason, or "" if the broker is ready */
     char rejecting_limits[512];
+    bool checks_itself;
+    int n_empty;
+    int32_t empty[LIMIT_BROKERS];
     struct {
         int64_t age_ms, deadline_ms;
         char reason[256];
@@ -63,6 +68,10 @@ static enum outcome send_request(const struct cli *cli, const char *address,
     if (out.rejecting_limits.n > 0) {
         snprintf(self->rejecting_limits, sizeof self->rejecting_limits, "%.*s",
                  (int)out.rejecting_limits.n, out.rejecting_limits.p);
+    }
+    self->checks_itself = out.checks_itself;
+    for (int i = 0; i < out.n_empty_brokers && i < LIMIT_BROKERS; i++) {
+        self->empty[self->n_empty++] = out.empty_brokers[i];
     }
     self->erasure.age_ms = out.erasure_age_ms;
     self->erasure.deadline_ms = out.erasure_deadline_ms;
@@ -217,6 +226,51 @@ void broker_self_check_clocks(const struct health_check *check)
                     (int)ahead.node, (long long)(skew_ms + 500) / 1000,
                     (int)behind.node);
     }
+}
+
+static bool describe(const struct health_check *check, int i,
+                     char address[ADDRESS_TEXT_SIZE], struct self *self)
+{
+    const struct rd_kafka_metadata_broker *b = &check->metadata->brokers[i];
+    address_write(b->host, b->port, address);
+    return send_request(check->cli, address, timeout_ms_of(check), self) ==
+           SELF_DESCRIBED;
+}
+
+bool broker_self_is_empty(const struct health_check *check,
+                          const json_t *silent, int32_t node)
+{
+    for (int i = 0; i < check->metadata->broker_cnt; i++) {
+        int32_t id = check->metadata->brokers[i].id;
+        char address[ADDRESS_TEXT_SIZE];
+        struct self self;
+        if (id == node || move_state_has(silent, id) ||
+            !describe(check, i, address, &self)) {
+            continue;
+        }
+        for (int k = 0; k < self.n_empty; k++) {
+            if (self.empty[k] == node) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+bool broker_self_find_checker(const struct health_check *check,
+                              char address[ADDRESS_TEXT_SIZE])
+{
+    struct self self;
+    bool is_old = send_request(check->cli, NULL, timeout_ms_of(check), &self) ==
+                      SELF_DESCRIBED &&
+                  !self.checks_itself;
+    for (int i = 0; is_old && i < check->metadata->broker_cnt; i++) {
+        if (describe(check, i, address, &self) && self.checks_itself) {
+            return true;
+        }
+    }
+    address[0] = '\0';
+    return !is_old;
 }
 
 struct broker_damage broker_self_damage(const struct cli *cli,

@@ -300,7 +300,8 @@ const char cluster_health_more[] =
     "status is 0 if healthy, 1 if not, and 124 if --until-healthy times out.\n"
     "For each problem, it prints the next step.\n"
     "It also shows whether the cluster would survive the loss of any one\n"
-    "broker or rack, which does not affect the exit status.\n"
+    "broker or rack, and warns of expiring certificates and of brokers that\n"
+    "could not restart. These do not affect the exit status.\n"
     "--until-healthy also waits until every broker passes --ready. Use it\n"
     "between restarts:\n"
     "  flotilla cluster health --until-healthy --wait 120\n"
@@ -357,6 +358,8 @@ struct findings {
     json_t *unreachable; /* reasons that only a client can find */
     json_t *offline;     /* log directories */
     json_t *steps;
+    const json_t *dead; /* from unreachable_brokers_remove */
+    struct missing_brokers missing;
 };
 
 static void add_reason(json_t *reasons, struct findings *f, int node,
@@ -365,6 +368,21 @@ static void add_reason(json_t *reasons, struct findings *f, int node,
     json_array_append_new(
         reasons, output_text(arena_printf(f->health.arena, "broker %d %s%s%s",
                                           node, what, detail, end)));
+}
+
+/* Notes a broker that is down or does not respond. Returns whether it runs with
+ * an empty data directory, and then counts it as down. */
+static bool add_missing(struct findings *f, json_t *broker,
+                        struct broker_facts *facts)
+{
+    facts->empty = broker_self_is_empty(&f->check, f->dead, facts->node);
+    json_array_append_new(facts->empty ? f->missing.empty : f->missing.silent,
+                          json_integer(facts->node));
+    if (facts->empty) {
+        facts->up = false;
+        json_object_set_new(broker, "state", json_string("down"));
+    }
+    return facts->empty;
 }
 
 /* The cluster takes a while to see that one is gone; and it does not see
@@ -379,9 +397,11 @@ static void add_ailing(struct findings *f, const json_t *brokers,
     const char *host = json_string_value(json_object_get(broker, "host"));
     address_write(host, (int)row_integer(broker, "port"), address);
     if (!probe_broker(cli, address, timeout_ms, &probe)) {
-        add_reason(f->unreachable, f, node, "does not respond (", client_why(),
-                   ")");
-        health_steps_add_finding(f->steps, FINDING_NO_RESPONSE, node);
+        snprintf(why, sizeof why, "%s", client_why());
+        if (!add_missing(f, broker, facts)) {
+            add_reason(f->unreachable, f, node, "does not respond (", why, ")");
+            health_steps_add_finding(f->steps, FINDING_NO_RESPONSE, node);
+        }
         return;
     }
     if (large_packets_are_lost(cli, address, timeout_ms)) {
@@ -469,6 +489,8 @@ static void add_brokers(struct findings *f, const json_t *brokers)
         }
         if (facts.up) {
             add_ailing(f, brokers, row, &facts);
+        } else if (!facts.drained) {
+            add_missing(f, row, &facts);
         }
         cluster_health_add_broker(&f->health, &facts);
     }
@@ -483,6 +505,7 @@ static json_t *reasons_of(struct findings *f, json_t *all)
     json_t *reasons = f->unreachable = json_array();
     json_t *offline = f->offline = json_array(), *row;
     size_t i = 0;
+    f->missing = (struct missing_brokers){json_array(), json_array()};
     add_brokers(f, json_object_get(all, "brokers"));
     cluster_health_finish(&f->health, row_integer(all, "controller") >= 0);
     /* Unreachable brokers stay ahead of the partitions that they affect. */
@@ -494,7 +517,7 @@ static json_t *reasons_of(struct findings *f, json_t *all)
     }
     if (json_array_size(reasons) > 0) {
         json_array_extend(reasons, offline);
-        health_steps_add_problems(f->steps, &f->health);
+        health_steps_add_problems(f->steps, &f->health, &f->check, &f->missing);
     } else { /* no replica is missed there */
         json_array_clear(f->steps);
         json_array_foreach(offline, i, row)
@@ -504,6 +527,8 @@ static json_t *reasons_of(struct findings *f, json_t *all)
         }
     }
     json_decref(offline);
+    json_decref(f->missing.empty);
+    json_decref(f->missing.silent);
     return reasons;
 }
 
@@ -565,8 +590,10 @@ static json_t *health(const struct cli *cli, int *status)
                                        .timeout_ms = probe_ms(cli),
                                        .warnings = json_array()};
     struct arena text = {0};
-    struct findings found = {
-        .check = check, .health.arena = &text, .steps = json_array()};
+    struct findings found = {.check = check,
+                             .health.arena = &text,
+                             .steps = json_array(),
+                             .dead = dead};
     json_t *all = status_json(cli, m, &found.health, dead);
     json_t *reasons = reasons_of(&found, all);
     mark_dead(all, dead); /* the reasons say how they failed to answer */

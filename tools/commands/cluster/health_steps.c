@@ -4,6 +4,10 @@
 #include <string.h>
 
 #include "base/buffer.h"
+#include "tools/commands/cluster/health_lost_disks.h"
+#include "tools/commands/partition/move_state.h"
+
+#define TOPICS_MAX 20 /* in one command; the next run names the others */
 
 /* In a step, # stands for the broker's id, and @ for an affected topic. */
 static const char *const finding_steps[FINDINGS] = {
@@ -26,6 +30,16 @@ static const char *const finding_steps[FINDINGS] = {
         "broker, to see what it is waiting for.",
 };
 
+#define START_OR_REPLACE                                                    \
+    "Start broker #. If it is running, `flotilla cluster health --local` "  \
+    "on its machine says what it is waiting for. If it has lost its disk, " \
+    "start it with an empty data directory and run `flotilla node "         \
+    "replace-disk #`"
+#define OR_REMOVE "If it will not return, run `flotilla node remove #`."
+#define RECOVER_METADATA                                                      \
+    "stop one surviving broker, run `flotilla cluster force-recover` on its " \
+    "machine (with its --config, if it has one), and start it again."
+
 static const char *const problem_steps[] = {
     [PROBLEM_UNFIT] =
         "Check the disk and network of broker #. `flotilla debug bundle` on "
@@ -34,13 +48,8 @@ static const char *const problem_steps[] = {
     [PROBLEM_NO_CONTROLLER] =
         "Start the brokers that are down, with their data: a controller needs "
         "a majority of the metadata voters. Only if that majority has "
-        "permanently lost its disks, stop a surviving broker and run `flotilla "
-        "cluster force-recover` on its machine. Its --help has the steps.",
-    [PROBLEM_BROKER_DOWN] =
-        "Start broker #. If it is running, `flotilla cluster health --local` "
-        "on its machine says what it is waiting for. If it has lost its disk, "
-        "run `flotilla node replace-disk #`. If it will not return, run "
-        "`flotilla node remove #`.",
+        "permanently lost its disks, " RECOVER_METADATA,
+    [PROBLEM_BROKER_DOWN] = START_OR_REPLACE ". " OR_REMOVE,
     [PROBLEM_CORRUPT] =
         "Start any other replicas, so that they can repair broker #. If there "
         "are none, `flotilla partition force-recover TOPIC --dry-run` shows "
@@ -94,20 +103,127 @@ void health_steps_add_finding(json_t *steps, enum probe_finding finding,
     add(steps, finding_steps[finding], broker, "TOPIC");
 }
 
-void health_steps_add_problems(json_t *steps, const struct cluster_health *h)
+/* ---- lost disks ---------------------------------------------------------- */
+#define MOUNT                                                              \
+    "If the disk of broker # is only unmounted, mount it and restart the " \
+    "broker. "
+
+static void add_no_controller(json_t *steps,
+                              const struct missing_brokers *missing)
 {
-    for (const struct problem *p = h->problems; p != NULL; p = p->next) {
+    json_array_clear(steps);
+    add(steps,
+        json_array_size(missing->empty) == 0 ||
+                json_array_size(missing->silent) > 0
+            ? problem_steps[PROBLEM_NO_CONTROLLER]
+            : "A controller needs a majority of the metadata voters, with "
+              "their "
+              "data. If the disks of the empty brokers are only unmounted, "
+              "mount them and restart those brokers. Only if the disks are "
+              "permanently lost, " RECOVER_METADATA,
+        -1, "");
+}
+
+static void add_empty_broker(json_t *steps, const struct health_check *check,
+                             const struct missing_brokers *missing,
+                             node_id broker)
+{
+    add(steps,
+        !lost_disk_is_needed(check, broker) ? MOUNT
+            "If the disk is lost, run `flotilla node replace-disk #`."
+        : json_array_size(missing->silent) > 0 ? MOUNT
+            "If the disk is lost, start the other brokers before you "
+            "replace it, because partitions have no majority without "
+            "them."
+                                               : MOUNT
+            "If the disk is lost, run `flotilla node replace-disk # "
+            "--lose-data`. Partitions have no majority without it, and "
+            "can lose records.",
+        broker, "");
+}
+
+/* In `step`, @ stands for the names, separated by spaces. */
+static void add_for_topics(json_t *steps, const char *step, const json_t *names)
+{
+    struct buffer list = {0};
+    for (size_t i = 0; i < json_array_size(names) && i < TOPICS_MAX; i++) {
+        const char *name = json_string_value(json_array_get(names, i));
+        buffer_append(&list, " ", i > 0 ? 1 : 0);
+        buffer_append(&list, name, strlen(name));
+    }
+    if (list.size > 0) {
+        buffer_append(&list, "", 1);
+        add(steps, step, -1, (const char *)list.data);
+    }
+    buffer_free(&list);
+}
+
+/* Returns whether any partition has lost its majority with replaced disks. */
+static bool add_lost_topics(json_t *steps, const struct health_check *check)
+{
+    size_t n_before = json_array_size(steps);
+    struct lost_topics lost = lost_topics_find(check);
+    add_for_topics(
+        steps,
+        "Partitions have lost a majority of their replicas with the "
+        "replaced disks. Run `flotilla partition force-recover @` to "
+        "continue from the surviving replicas. It first shows which "
+        "records are lost.",
+        lost.recoverable);
+    add_for_topics(steps,
+                   "Partitions of these topics have lost all replicas with the "
+                   "replaced disks: @. Export the records that you need from "
+                   "their other partitions, and restore any tiered records "
+                   "under another name. Then run `flotilla topic delete @`, "
+                   "and create the topics again or restore a backup.",
+                   lost.gone);
+    json_decref(lost.recoverable);
+    json_decref(lost.gone);
+    return json_array_size(steps) > n_before;
+}
+
+void health_steps_add_problems(json_t *steps, const struct cluster_health *h,
+                               const struct health_check *check,
+                               const struct missing_brokers *missing)
+{
+    const struct problem *p = h->problems;
+    for (; p != NULL && p->kind < PROBLEM_LEADERLESS; p = p->next) {
+        if (p->kind == PROBLEM_NO_CONTROLLER) {
+            add_no_controller(steps, missing);
+            return;
+        }
+        if (p->kind == PROBLEM_BROKER_DOWN &&
+            move_state_has(missing->empty, p->broker)) {
+            add_empty_broker(steps, check, missing, p->broker);
+        } else if (p->kind == PROBLEM_BROKER_DOWN && h->leaderless.n > 0 &&
+                   lost_disk_is_needed(check, p->broker)) {
+            add(steps,
+                START_OR_REPLACE
+                " with --lose-data, because partitions have no majority "
+                "without that disk.",
+                p->broker, "");
+        } else {
+            add(steps, problem_steps[p->kind], p->broker, "TOPIC");
+        }
+    }
+    /* The remaining problems are about partitions. Their steps do not apply
+     * until lost disks are replaced and their partitions recovered. */
+    if (json_array_size(missing->empty) > 0 ||
+        (p != NULL && json_array_size(missing->silent) == 0 &&
+         add_lost_topics(steps, check))) {
+        return;
+    }
+    for (; p != NULL; p = p->next) {
         const struct partition_examples *examples =
             p->kind == PROBLEM_LEADERLESS      ? &h->leaderless
             : p->kind == PROBLEM_UNDER_MIN_ISR ? &h->under_min_isr
                                                : &h->under_replicated;
         char topic[sizeof examples->names] = "TOPIC";
         (void)sscanf(examples->names, ": %399[^/]", topic);
-        if (p->kind == PROBLEM_NO_CONTROLLER) {
-            json_array_clear(steps);
+        /* Without a leader, no replica catches up. */
+        if (p->kind != PROBLEM_UNDER_REPLICATED ||
+            examples->n > h->leaderless.n) {
             add(steps, problem_steps[p->kind], p->broker, topic);
-            return;
         }
-        add(steps, problem_steps[p->kind], p->broker, topic);
     }
 }

@@ -6,6 +6,7 @@
 #include <jansson.h>
 
 #include "broker/cluster_health.h"
+#include "tools/commands/cluster/health_warnings.h"
 
 /* Problems of a broker that enum problem_kind lacks, because the command finds
  * them by connecting to the broker. */
@@ -22,8 +23,14 @@ enum probe_finding {
  */
 void health_steps_add_finding(json_t *steps, enum probe_finding finding,
                               node_id broker);
+struct missing_brokers { /* arrays of ids */
+    json_t *empty;       /* they run with an empty data directory */
+    json_t *silent;      /* the others that are down or do not respond */
+};
 /* Adds the steps for the problems of `h`. Without a controller, they replace
  * all other steps, because nothing else can be repaired first. */
-void health_steps_add_problems(json_t *steps, const struct cluster_health *h);
+void health_steps_add_problems(json_t *steps, const struct cluster_health *h,
+                               const struct health_check *check,
+                               const struct missing_brokers *missing);
 
 #endif

@@ -3,9 +3,11 @@
 #include <stdio.h>
 
 #include "broker/fault_tolerance.h"
+#include "broker/self_check.h"
 #include "schema/describe_cluster.h"
 #include "tools/cli/output.h"
 #include "tools/client/request.h"
+#include "tools/commands/cluster/broker_self.h"
 
 #define CLUSTER_VERSION 2
 #define VERDICT_MS 2000 /* a hung broker must not hold up the command */
@@ -20,8 +22,13 @@ void tolerance_check_health(const struct health_check *check, json_t *report)
 {
     struct describe_cluster_request in;
     struct describe_cluster_response out;
+    char address[ADDRESS_TEXT_SIZE];
+    if (!broker_self_find_checker(check, address)) {
+        health_warn(check, "All brokers: " SELF_UNCHECKED);
+    }
     const struct client_request call = {
         .cli = check->cli,
+        .address = address[0] != '\0' ? address : NULL,
         .timeout_ms =
             check->timeout_ms < VERDICT_MS ? check->timeout_ms : VERDICT_MS,
         .api = API_DESCRIBE_CLUSTER,

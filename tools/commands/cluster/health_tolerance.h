@@ -1,6 +1,6 @@
 /* Presents a broker's verdict on whether the cluster would survive the loss of
  * a broker or a rack (broker/fault_tolerance.h). Kafka and older releases give
- * none. */
+ * none. The warnings of broker/self_check.h come with it. */
 #ifndef TOOLS_COMMANDS_CLUSTER_HEALTH_TOLERANCE_H
 #define TOOLS_COMMANDS_CLUSTER_HEALTH_TOLERANCE_H
 

@@ -51,6 +51,10 @@ static void add_replica(json_t *row, const struct node *node,
     json_t *left = json_object_get(row, "left");
     bool open = p->error_code == 0;
     bool has_condition = p->condition >= 0 && p->condition <= REPLICA_UNUSABLE;
+    json_t *n_lost = json_object_get(row, "lost_replicas");
+    if (n_lost != NULL && p->is_lost) {
+        json_integer_set(n_lost, json_integer_value(n_lost) + 1);
+    }
     if (!open && !has_condition) {
         return; /* the broker has no replica */
     }
@@ -189,6 +193,17 @@ void survivors_add(const struct cli *cli, json_t *rows)
         add_loss(row);
     }
     json_decref(responded);
+}
+
+void survivors_add_losses(const struct cli *cli, json_t *rows)
+{
+    size_t i;
+    json_t *row;
+    json_array_foreach(rows, i, row)
+    {
+        json_object_set_new(row, "lost_replicas", json_integer(0));
+    }
+    survivors_add(cli, rows);
 }
 
 void survivors_print(const struct cli *cli, const json_t *rows)

@@ -17,6 +17,9 @@
  * - "lost_since": the timestamp of the last surviving record
  * The last three are null if they are unknown or the partition has a leader. */
 void survivors_add(const struct cli *cli, json_t *rows);
+/* The same, and adds "lost_replicas": the number of replicas that were on a
+ * disk that has been replaced. Older releases report none. */
+void survivors_add_losses(const struct cli *cli, json_t *rows);
 /* `replica` is an element of "left". Older releases report no condition. */
 bool survivor_is(const json_t *replica, enum replica_condition condition);
 /* Prints a table with one row per surviving replica. */

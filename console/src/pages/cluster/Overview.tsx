@@ -20,6 +20,12 @@ import { BrokerTable } from "./Brokers";
 import { LoadCharts } from "./LoadCharts";
 
 const TOP = 5;
+const NOT_TOLERANT = "The cluster is not fault tolerant.";
+const TITLES: Record<string, string> = {
+  restart: "A restart would fail.",
+  certificate: "A certificate needs attention.",
+  unchecked: "Some brokers are not checked.",
+};
 
 interface Props {
   brokers: Broker[];
@@ -28,7 +34,7 @@ interface Props {
   denial: Denial | null;
 }
 
-function Problems({ brokers, health: { problems, placementWarnings, tolerance } }: Props) {
+function Problems({ brokers, health: { problems, clusterWarnings, tolerance } }: Props) {
   const warned = brokers.flatMap((b) =>
     warnings(b).map((reason) => ({ kind: "warning", broker_id: b.id, reason })),
   );
@@ -53,8 +59,8 @@ function Problems({ brokers, health: { problems, placementWarnings, tolerance } 
           action={<a href={target(kind, broker_id)}>View</a>}
         />
       ))}
-      {placementWarnings.map(({ kind, reason }) => (
-        <Notice key={kind} tone="warn" title="The cluster is not fault tolerant.">
+      {clusterWarnings.map(({ kind, reason }) => (
+        <Notice key={reason} tone="warn" title={TITLES[kind] ?? NOT_TOLERANT}>
           {reason}
         </Notice>
       ))}

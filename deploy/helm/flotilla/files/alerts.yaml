@@ -89,7 +89,7 @@ groups:
       severity: warning
     annotations:
       summary: 'The cluster would not survive the loss of one {{ $labels.of }}'
-      description: 'Partitions or the controller would have no majority. `flotilla cluster health` names them, and the command that corrects this.'
+      description: 'Partitions or the controller would have no majority, or a broker could not restart. `flotilla cluster health` gives the cause and the remedy.'
   - alert: FlotillaIsrFlaps
     expr: 'changes(flotilla_isr_changes_total{change="shrink"}[30m]) > 4 and increase(flotilla_isr_changes_total{change="shrink"}[10m]) > 0'
     for: 15m
@@ -240,8 +240,16 @@ groups:
     labels:
       severity: warning
     annotations:
-      summary: 'The certificate of listener {{ $labels.listener }} of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}'
-      description: 'Clients reject an expired certificate. Replace the file; the broker reloads it automatically.'
+      summary: 'A certificate or CA of {{ $labels.instance }} ({{ or $labels.store $labels.listener }}) expires in {{ $value | humanizeDuration }}'
+      description: 'New connections fail once it has expired. `flotilla cluster health` names the certificate. A listener reloads its files automatically.'
+  - alert: FlotillaRestartBlocked
+    expr: 'flotilla_restart_blocked == 1'
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: '{{ $labels.instance }} could not rejoin the cluster after a restart'
+      description: 'Its configuration or a file no longer loads, or its peer certificate is invalid. `flotilla cluster health` gives the reason.'
   - alert: FlotillaBackupOld
     expr: 'time() - max(flotilla_backup_timestamp_seconds > 0) > 26 * 3600'
     for: 5m

@@ -1,0 +1,62 @@
+#include "tools/commands/cluster/health_lost_disks.h"
+
+#include "tools/cli/row.h"
+#include "tools/commands/node/node_impact.h"
+#include "tools/commands/partition/surviving_replicas.h"
+
+bool lost_disk_is_needed(const struct health_check *check, int32_t node)
+{
+    struct nodes nodes;
+    if (!nodes_query(check->cli, check->timeout_ms, &nodes)) {
+        return false;
+    }
+    json_t *rows = node_impact_disk_loss(check->cli, &nodes, node);
+    bool needed = json_array_size(rows) > 0;
+    json_decref(rows);
+    nodes_free(&nodes);
+    return needed;
+}
+
+/* The partitions without an in-sync majority. Metadata can still name a leader
+ * for them. */
+static json_t *suspects(const struct rd_kafka_metadata *m)
+{
+    json_t *rows = json_array();
+    for (int t = 0; t < m->topic_cnt; t++) {
+        for (int i = 0; i < m->topics[t].partition_cnt; i++) {
+            const struct rd_kafka_metadata_partition *p =
+                &m->topics[t].partitions[i];
+            if (p->leader < 0 || 2 * p->isr_cnt <= p->replica_cnt) {
+                json_array_append_new(
+                    rows,
+                    json_pack("{s:s, s:i, s:i}", "topic", m->topics[t].topic,
+                              "partition", p->id, "replicas", p->replica_cnt));
+            }
+        }
+    }
+    return rows;
+}
+
+struct lost_topics lost_topics_find(const struct health_check *check)
+{
+    struct lost_topics found = {json_array(), json_array()};
+    json_t *rows = suspects(check->metadata), *row;
+    size_t i;
+    if (json_array_size(rows) > 0) {
+        survivors_add_losses(check->cli, rows);
+    }
+    json_array_foreach(rows, i, row)
+    {
+        json_int_t lost = row_integer(row, "lost_replicas");
+        json_int_t replicas = row_integer(row, "replicas");
+        json_t *topic = json_object_get(row, "topic");
+        json_t *names = lost < replicas ? found.recoverable : found.gone;
+        json_t *last = json_array_get(names, json_array_size(names) - 1);
+        if (lost > 0 && 2 * lost >= replicas &&
+            !row_is(row, "state", "has a leader") && !json_equal(last, topic)) {
+            json_array_append(names, topic);
+        }
+    }
+    json_decref(rows);
+    return found;
+}
