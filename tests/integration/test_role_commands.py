@@ -272,6 +272,26 @@ acls:
     )
 
 
+def test_a_member_that_the_file_omits_is_reported(admin: Admin) -> None:
+    text = "roles: [{name: root, members: [%s]}, {name: a, members: []}]"
+    admin.run("role add unlisted eve")
+    admin.apply(text % "ann, bob", "--confirm acls", REFUSED)
+    assert "super user" in admin.apply(text % "ann, bob", "--confirm roles --exact-roles")
+    warning = "User:bob is not in the file, but stays a member of the role root"
+    for members in "ann", "":
+        output = admin.apply(text % members)
+        assert warning in output and "matches" not in output and "User:eve" not in output
+    admin.apply(text % "ann", "--check")
+    admin.apply(text % "ann", "--check --exact-roles --drift-status 6", 6)
+    assert warning in admin.apply(text % "ann, cy", "--exact-roles --yes", PARTLY)
+    assert admin.members()["root"] == ["User:ann", "User:bob", "User:cy"]
+    admin.apply(text % "ann", "--exact-roles --prune roles --prefix a", PARTLY)
+    assert "Warning" not in admin.apply(text % "ann", "--exact-roles --prune roles --prefix r")
+    assert "matches" not in admin.apply(text % "ann", "--prune roles,settings --prefix r")
+    admin.run("role remove unlisted eve")
+    assert "matches" in admin.apply(text % "ann", "--prune roles,settings --all")
+
+
 def test_pruning_and_the_order_of_steps(admin: Admin) -> None:
     # New roles need no confirmation, which the Helm chart's job could not give.
     admin.apply("""

@@ -257,6 +257,22 @@ def test_pruning_keeps_to_its_scope_and_prompts(start_cluster, tmp_path):
         assert [change["name"] for change in result["changes"]] == deleted
 
 
+def test_a_topic_that_can_be_undeleted_is_recreated_only_if_confirmed(start_cluster):
+    cluster, text = start_cluster(1, "topic.delete.grace.ms=3600000"), "topics: [{name: a}]"
+    apply(cluster, text)
+    cluster.call("topic delete a --yes")
+    apply(cluster, "topics: [{name: b}]")
+    for options in "", "--confirm roles,acls":
+        assert "flotilla topic undelete a" in apply(cluster, text, options, status=4)
+    cluster.call("topic undelete a")
+    assert "No changes" in apply(cluster, text)
+    cluster.call("topic delete a --yes")
+    assert "Applied 1" in apply(cluster, text, "--confirm topics")
+    cluster.call("topic delete b --now --yes")
+    assert "Applied 1" in apply(cluster, "topics: [{name: b}]")
+    assert "Cannot confirm" in apply(cluster, text, "--confirm settings", status=2)
+
+
 def test_mirrors_are_left_to_their_link(build, port):
     with Members(build, 1, port) as source, Members(build, 1, port + 10) as target:
         source.call("topic create orders -p 1")

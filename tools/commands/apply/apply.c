@@ -13,6 +13,7 @@
 #include "tools/query/role_support.h"
 
 #define ATTEMPTS_MAX 5
+#define MEMBERS_SHOWN 20
 
 const struct cli_option apply_options[] = {
     CLI_CLIENT_OPTIONS,
@@ -25,6 +26,8 @@ const struct cli_option apply_options[] = {
     {"prune", 0, "KIND[,...]", "delete what the file does not list"},
     {"prefix", 0, "PREFIX", "prune only names that begin with this"},
     {"all", 0, NULL, "prune in the whole cluster"},
+    {"exact-roles", 0, NULL, "fail if a listed role keeps other members"},
+    {"confirm", 0, "KIND[,...]", "like --yes, but only for these sections"},
     {"password-dir", 0, "DIR", "read missing passwords from DIR/USER"},
     {"skip-passwords", 0, NULL, "do not read, compare or set passwords"},
     CLI_CONFIRM_OPTIONS,
@@ -35,7 +38,7 @@ const char apply_more[] =
     "The file has the format of `flotilla export`, and is validated before\n"
     "the first change. Changes that delete or expose data need confirmation.\n"
     "A KIND is topics, groups, quotas, acls, roles (their members), users,\n"
-    "schemas, or settings (of the listed entries).\n"
+    "schemas, or for --prune settings (of the listed entries).\n"
     "A directory stands for its .yaml and .yml files. --prune is rejected if\n"
     "another file in or below it may declare something, and is not excluded.\n"
     "Examples:\n"
@@ -46,36 +49,54 @@ struct apply {
     const struct cli *cli;
     struct spec wanted;
     struct diff_prune prune;
+    bool confirmed[SPEC_KINDS];
     struct schema_session schemas; /* open only if the file needs a registry */
     /* The steps that were printed, as a list and as a set. A later attempt
      * prints and confirms only new steps. */
     json_t *rows, *seen;
     size_t n_unconfirmed;
+    size_t n_kept; /* members that the file omits from the roles it lists */
     int drift_status;
     bool started, reassigns;
 };
 
 /* ---- options ------------------------------------------------------------- */
-static bool *prune_flag(const struct cli *cli, struct diff_prune *prune,
-                        struct wire_str word)
+static bool *kind_flag(struct wire_str word, bool *kinds, bool *settings)
 {
     for (enum spec_kind kind = 0; kind < SPEC_KINDS; kind++) {
         if (wire_str_is(word, spec_sections[kind].key)) {
-            return &prune->kinds[kind];
+            return &kinds[kind];
         }
     }
-    if (!wire_str_is(word, "settings")) {
-        cli_usage(cli,
-                  "Cannot prune \"%.*s\": expected topics, groups, quotas, "
-                  "acls, roles, users, schemas or settings.",
-                  (int)word.n, word.p);
+    return wire_str_is(word, "settings") ? settings : NULL;
+}
+
+/* `settings` is NULL if the option does not take that word. */
+static void read_kinds(const struct cli *cli, const char *option, bool *kinds,
+                       bool *settings)
+{
+    const char *list;
+    for (int i = 0; (list = cli_value_at(cli, option, i)) != NULL; i++) {
+        do {
+            size_t n = strcspn(list, ",");
+            bool *flag =
+                kind_flag((struct wire_str){list, (int32_t)n}, kinds, settings);
+            if (flag == NULL) {
+                cli_usage(
+                    cli,
+                    "Cannot %s \"%.*s\": expected topics, groups, "
+                    "quotas, acls, roles, users%s.",
+                    option, (int)n, list,
+                    settings != NULL ? ", schemas or settings" : " or schemas");
+            }
+            *flag = true;
+            list += n;
+        } while (*list++ == ',');
     }
-    return &prune->settings;
 }
 
 static void read_options(const struct cli *cli, struct diff_prune *prune)
 {
-    const char *list;
     cli_once(cli, "prefix");
     cli_output(cli);
     if (!cli_has(cli, "file")) {
@@ -84,13 +105,7 @@ static void read_options(const struct cli *cli, struct diff_prune *prune)
     if (cli_has(cli, "drift-status") && !cli_has(cli, "check")) {
         cli_usage(cli, "--drift-status needs --check.");
     }
-    for (int i = 0; (list = cli_value_at(cli, "prune", i)) != NULL; i++) {
-        do {
-            size_t n = strcspn(list, ",");
-            *prune_flag(cli, prune, (struct wire_str){list, (int32_t)n}) = true;
-            list += n;
-        } while (*list++ == ',');
-    }
+    read_kinds(cli, "prune", prune->kinds, &prune->settings);
     prune->prefix = cli_value(cli, "prefix", "");
     int scopes = cli_has(cli, "all") + cli_has(cli, "prefix");
     if (!cli_has(cli, "prune") && scopes > 0) {
@@ -243,7 +258,8 @@ static void show_step(struct apply *a, struct arena *arena,
     }
     json_object_set_new_nocheck(a->seen, key, json_true());
     json_array_append_new(a->rows, row_of(step, label));
-    a->n_unconfirmed += step->risks.first != NULL;
+    a->n_unconfirmed +=
+        step->risks.first != NULL && !a->confirmed[step->item->kind];
     a->reassigns |= action == DIFF_SET_REPLICAS;
     if (cli_output(a->cli) != OUTPUT_JSON) {
         print_step(step, label);
@@ -277,6 +293,47 @@ static int show_diff(struct apply *a, struct diff *d)
     return cli_output_fails() ? EXIT_FAILED : status;
 }
 
+static void warn_of_kept_members(struct apply *a, struct diff *d)
+{
+    fflush(stdout);
+    for (size_t i = 0; i < spec_count(d->current, SPEC_ROLE); i++) {
+        const struct spec_item *member = spec_at(d->current, SPEC_ROLE, i);
+        if (diff_keeps_member(d, member) && ++a->n_kept <= MEMBERS_SHOWN) {
+            cli_fail(a->cli, EXIT_DONE,
+                     "Warning: %s is not in the file, but stays a member of "
+                     "the role %s.",
+                     member->acl.principal, spec_role(member));
+        }
+    }
+    if (a->n_kept > MEMBERS_SHOWN) {
+        cli_fail(a->cli, EXIT_DONE, "Warning: So do %zu more members.",
+                 a->n_kept - MEMBERS_SHOWN);
+    }
+}
+
+static int check_exact_roles(const struct apply *a)
+{
+    if (a->n_kept == 0 || !cli_has(a->cli, "exact-roles")) {
+        return EXIT_DONE;
+    }
+    fflush(stdout);
+    return cli_fail(a->cli,
+                    cli_has(a->cli, "check") ? a->drift_status : EXIT_PARTLY,
+                    "The file's roles have %zu member%s that it does not list.",
+                    a->n_kept, a->n_kept == 1 ? "" : "s");
+}
+
+/* Whether the cluster could have nothing that the file's sections omit. */
+static bool prunes_everything(const struct apply *a)
+{
+    for (enum spec_kind kind = 0; kind < SPEC_KINDS; kind++) {
+        if (a->wanted.has_section[kind] && !a->prune.kinds[kind]) {
+            return false;
+        }
+    }
+    return a->prune.settings && cli_has(a->cli, "all");
+}
+
 static int summarize(const struct apply *a, int status)
 {
     size_t n = json_array_size(a->rows);
@@ -301,9 +358,11 @@ static int summarize(const struct apply *a, int status)
         return status;
     }
     if (n == 0) {
-        printf(is_empty(&a->wanted)
-                   ? "No changes.\n"
-                   : "No changes: the cluster matches the file.\n");
+        puts(is_empty(&a->wanted) ? "No changes."
+             : prunes_everything(a)
+                 ? "No changes: the cluster matches the file."
+                 : "No changes: the cluster has everything that the file "
+                   "lists.");
     } else {
         printf(
             "%s %zu change%s.%s\n",
@@ -391,6 +450,7 @@ static int attempt(struct apply *a)
         current.has_section[kind] =
             a->prune.kinds[kind] || spec_count(&a->wanted, kind) > 0;
     }
+    current.has_section[SPEC_ROLE] |= a->wanted.roles.size > 0;
     current.has_section[SPEC_ACL] |= current.has_section[SPEC_ROLE];
     client_restart_timeout();
     int status = load_current(a, &current);
@@ -399,6 +459,9 @@ static int attempt(struct apply *a)
         diff_preview(a->cli, &d);
         client_restart_timeout();
         status = apply_diff(a, &d);
+    }
+    if (status == EXIT_DONE) {
+        warn_of_kept_members(a, &d);
     }
     diff_free(&d);
     spec_free(&current);
@@ -420,6 +483,7 @@ int apply_run(struct cli *cli)
 {
     struct apply a = {.cli = cli, .schemas.cli = cli};
     read_options(cli, &a.prune);
+    read_kinds(cli, "confirm", a.confirmed, NULL);
     a.drift_status = (int)cli_number(cli, "drift-status", EXIT_FAILED, 0,
                                      EXIT_TIMED_OUT - 1);
     int status = spec_load_file(cli, &a.wanted);
@@ -436,6 +500,7 @@ int apply_run(struct cli *cli)
         a.rows = json_array();
         a.seen = json_object();
         status = summarize(&a, converge(&a));
+        status = status == EXIT_DONE ? check_exact_roles(&a) : status;
         json_decref(a.rows);
         json_decref(a.seen);
     }

@@ -388,6 +388,20 @@ static void compare(struct diff *d, struct diff_step step)
     }
 }
 
+static bool is_pruned(struct diff *d, const struct spec_item *item)
+{
+    return d->prune->kinds[item->kind] &&
+           spec_find(d->wanted, item->kind, item->name) == NULL &&
+           in_scope(d, item) && spec_is_writable(item, &d->arena);
+}
+
+bool diff_keeps_member(struct diff *d, const struct spec_item *member)
+{
+    return spec_lists_role(d->wanted, spec_role(member)) &&
+           spec_find(d->wanted, SPEC_ROLE, member->name) == NULL &&
+           !is_pruned(d, member);
+}
+
 void diff_compute(struct diff *d)
 {
     for (enum spec_kind kind = 0; kind < SPEC_KINDS; kind++) {
@@ -404,8 +418,7 @@ void diff_compute(struct diff *d)
              * that limits it. */
             const struct spec_item *item =
                 spec_at(d->current, kind, kind == SPEC_ACL ? n - 1 - i : i);
-            if (spec_find(d->wanted, kind, item->name) == NULL &&
-                in_scope(d, item) && spec_is_writable(item, &d->arena)) {
+            if (is_pruned(d, item)) {
                 compare(d, (struct diff_step){.item = item, .current = item});
             }
         }

@@ -63,6 +63,9 @@ struct diff {
 /* The caller sets the first three fields, and zeroes the others. */
 void diff_compute(struct diff *d);
 void diff_free(struct diff *d);
+/* Whether a member in the cluster stays in a role that the file lists without
+ * it. */
+bool diff_keeps_member(struct diff *d, const struct spec_item *member);
 size_t diff_count(const struct diff *d, enum diff_action action);
 struct diff_step *diff_at(const struct diff *d, enum diff_action action,
                           size_t i);

@@ -1,5 +1,6 @@
 #include "tools/commands/apply/preview.h"
 
+#include "schema/list_deleted_topics.h"
 #include "tools/client/request.h"
 #include "tools/query/risks.h"
 
@@ -69,6 +70,49 @@ static void add_risks(struct diff *d, struct diff_step *step,
     }
 }
 
+static bool list_deleted(const struct cli *cli, struct arena *arena,
+                         struct list_deleted_topics_response *out)
+{
+    const struct list_deleted_topics_request in = {WIRE_NULL_STR};
+    const struct client_request call = {
+        .cli = cli, .api = API_LIST_DELETED_TOPICS, .patient = true};
+    do {
+        if (client_request(&call, &in, arena, out) &&
+            out->error_code == KAFKA_NONE) {
+            return true;
+        }
+    } while (client_pause(cli));
+    return false;
+}
+
+/* A topic that was deleted by mistake is usually still in the file. */
+static void preview_creations(const struct cli *cli, struct diff *d)
+{
+    struct list_deleted_topics_response deleted;
+    size_t n = diff_count(d, DIFF_CREATE_TOPIC);
+    bool listed = n > 0 && list_deleted(cli, &d->arena, &deleted);
+    for (size_t i = 0; i < n; i++) {
+        struct diff_step *step = diff_at(d, DIFF_CREATE_TOPIC, i);
+        const char *name = step->item->name;
+        bool found = false;
+        for (int k = 0; listed && !found && k < deleted.n_topics; k++) {
+            found = wire_str_is(deleted.topics[k].name, name);
+        }
+        if (found) {
+            risk_add(&step->risks, RISK_RECORDS, NULL,
+                     arena_printf(&d->arena,
+                                  "The topic was deleted, and an empty one "
+                                  "would take its name. To get its records "
+                                  "back, run `flotilla topic undelete %s`.",
+                                  name));
+        } else if (!listed) {
+            risk_add(&step->risks, RISK_RECORDS, NULL,
+                     "The deleted topics could not be listed, so this topic "
+                     "may take the name of one that can be undeleted.");
+        }
+    }
+}
+
 void diff_preview(const struct cli *cli, struct diff *d)
 {
     struct risk_preview preview = {0};
@@ -92,4 +136,6 @@ void diff_preview(const struct cli *cli, struct diff *d)
     }
     arena_move(&d->arena, &preview.arena);
     risks_free(&preview);
+    client_restart_timeout();
+    preview_creations(cli, d);
 }

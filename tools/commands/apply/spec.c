@@ -22,6 +22,7 @@ void spec_free(struct spec *s)
     for (enum spec_kind kind = 0; kind < SPEC_KINDS; kind++) {
         buffer_free(&s->items[kind]);
     }
+    buffer_free(&s->roles);
     arena_free(&s->arena);
 }
 
@@ -87,8 +88,17 @@ static int by_key(const void *a, const void *b)
     return strcmp(x->key, y->key);
 }
 
+static int by_text(const void *a, const void *b)
+{
+    return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
 void spec_sort(struct spec *s)
 {
+    if (s->roles.size > 0) {
+        qsort(s->roles.data, s->roles.size / sizeof(char *), sizeof(char *),
+              by_text);
+    }
     for (enum spec_kind kind = 0; kind < SPEC_KINDS; kind++) {
         size_t n = spec_count(s, kind);
         if (n > 1) {
@@ -111,6 +121,13 @@ struct spec_item *spec_find(const struct spec *s, enum spec_kind kind,
     size_t n = spec_count(s, kind);
     return n == 0 ? NULL
                   : bsearch(&key, s->items[kind].data, n, sizeof key, by_name);
+}
+
+bool spec_lists_role(const struct spec *s, const char *role)
+{
+    size_t n = s->roles.size / sizeof role;
+    return n > 0 && bsearch((const void *)&role, s->roles.data, n, sizeof role,
+                            by_text) != NULL;
 }
 
 const struct spec_setting *spec_setting(const struct spec_item *item,

@@ -64,6 +64,8 @@ struct spec {
     struct arena arena;
     struct buffer items[SPEC_KINDS];
     bool has_section[SPEC_KINDS];
+    struct buffer
+        roles;     /* the names in a file's section, also without members */
     bool filtered; /* it has only the topics and groups that the user may see */
     const char *no_roles; /* why the cluster has no roles, or NULL */
     size_t n_unread; /* skipped files and directories that may declare items */
@@ -85,6 +87,8 @@ size_t spec_count(const struct spec *s, enum spec_kind kind);
 struct spec_item *spec_at(const struct spec *s, enum spec_kind kind, size_t i);
 struct spec_item *spec_find(const struct spec *s, enum spec_kind kind,
                             const char *name);
+/* Whether the file has an entry for the role. Needs spec_sort. */
+bool spec_lists_role(const struct spec *s, const char *role);
 /* Returns NULL if the item is NULL or lacks the setting. */
 const struct spec_setting *spec_setting(const struct spec_item *item,
                                         const char *key);

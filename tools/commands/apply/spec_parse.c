@@ -436,6 +436,8 @@ static void add_members(struct spec *s, struct document *d,
     if (!expect(d, list, ELEMENT_LIST)) {
         return;
     }
+    const char *name = acl_input_role(role);
+    buffer_append(&s->roles, (const void *)&name, sizeof name);
     for (const struct element *e = list->first; e != NULL && d->error_line == 0;
          e = e->next) {
         const char *why =
