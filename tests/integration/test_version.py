@@ -30,6 +30,13 @@ def test_binary_prints_the_version(flotilla):
     assert run([flotilla, "--version"]).decode().split()[1] == VERSION
 
 
+def test_binary_prints_its_feature_level(flotilla):
+    """The Helm chart compares it with the cluster's."""
+    page = (REPOSITORY / "docs/upgrading.md").read_text()
+    level = page.split("The newest feature level is **")[1].split("*")[0]
+    assert f", feature level {level}, " in run([flotilla, "--version"]).decode()
+
+
 def test_manifest_and_chart_follow_the_version(script, tmp_path):
     assert script("98.7.6", "version.sh").returncode == 0
     for name, count in COPIES.items():

@@ -16,6 +16,7 @@
 
 #include "base/arena.h"
 #include "base/assert.h"
+#include "base/feature_level.h"
 #include "base/limits.h"
 #include "base/mem.h"
 #include "base/utf8.h"
@@ -1108,7 +1109,8 @@ int cli_main(const struct command *commands, struct cli_client client, int argc,
         return argc > 1 ? EXIT_DONE : EXIT_USAGE;
     }
     if (strcmp(first, "--version") == 0 || strcmp(first, "version") == 0) {
-        printf("flotilla %s, commit %s\n", FLOTILLA_VERSION, cli_commit());
+        printf("flotilla %s, feature level %d, commit %s\n", FLOTILLA_VERSION,
+               LEVEL_NEWEST, cli_commit());
         return EXIT_DONE;
     }
     struct command_match m = command_aliases_find(commands, argc, argv);
