@@ -1,5 +1,6 @@
 """Checks of the Helm chart that need no cluster."""
 
+import json
 import os
 import re
 import subprocess
@@ -58,6 +59,8 @@ def bad_values():
         ("backup.enabled=true", "needs backup.claimName"),
         ("backup.tier=true", "needs tier.url"),
         ("tier.url=s3://events", "needs s3.secretName"),
+        ("apply.prune={topics}", "prune"),
+        ("apply.prune={acls},image.tag=0.6.0", "needs an image of 0.7.0"),
         ("fullnameOverride=" + "a" * 46, "at most 45"),
     ):
         fails([*TEMPLATE, "--set", setting], reason)
@@ -115,12 +118,87 @@ def jobs_without_helm():
     """Kubernetes neither changes a Job nor runs it again, so each change needs a new name."""
     changes = ("replicaCount=3", "replicaCount=4", "image.tag=next", "topics[0].name=a")
     renderings = [render("--set", change) for change in changes]
-    for job, different in (("Job-configure", 4), ("Job-resize", 3)):
+    for job, different in (("Job-configure", 4), ("Job-resize", 3), ("Job-check", 3)):
         names = {objects[job]["metadata"]["name"] for objects in renderings}
         expect(len(names) == different, repr(names))
         expect("ttlSecondsAfterFinished" in renderings[0][job]["spec"], f"{job} never expires")
     longest = run([*TEMPLATE, "--set=fullnameOverride=" + "a" * 45]).decode()
     expect(max(map(len, re.findall(r"name: (a{45}\S*)", longest))) <= 63, "a name is too long")
+
+
+def job_arguments(job, *options):
+    return render(*options)[job]["spec"]["template"]["spec"]["containers"][0]["args"][2:]
+
+
+def options_of_apply():
+    """`apply=null` is what --reuse-values gives after an earlier release."""
+    for setting, options in (
+        ("apply=null", "--confirm=roles --exact-roles"),
+        ("apply.allowOtherMembers=true", "--confirm=roles"),
+        ("apply.confirm={topics}", "--confirm=topics --exact-roles"),
+        ("apply.prune={users}", "--prune=users --all --confirm=roles,users --exact-roles"),
+    ):
+        found = job_arguments("Job-configure", "--set", setting)
+        expect(found == options.split(), f"{setting}: {found}")
+
+
+def template_hash():
+    """The hook predicts restarts by the hash, so it must change exactly with the pod template."""
+
+    def template(setting):
+        pod = render("--set", setting)["StatefulSet"]["spec"]["template"]
+        digest = pod["metadata"]["annotations"].pop("flotilla/template")
+        expect(job_arguments("Job-check", "--set", setting)[0] == digest, "the hook's differs")
+        return pod, digest
+
+    first = template("replicaCount=3")
+    for setting in ("replicaCount=5", "forceUpdate=true", "topics[0].name=a", "image.tag=next",
+                    "podLabels.a=b", "podAnnotations.a=b", "config.shards=1"):  # fmt: skip
+        pod, digest = template(setting)
+        expect((pod == first[0]) == (digest == first[1]), setting)
+
+
+def majorities():
+    """A broker is ready (r), ready and already updated (R), starting (s), down (d), or down and
+    already updated (D). A partition is its replicas and those in sync. None is an unknown one."""
+    for brokers, wanted, partition, status, text in (
+        ("rrr", 3, ("123", "123"), 0, ""),
+        ("drr", 3, ("123", "23"), 1, "Broker 1 is down or out of sync"),
+        ("rdr", 3, ("123", "13"), 1, "would stop a/0, the controller"),
+        ("srr", 3, ("123", "123"), 1, "Broker 1 is down"),
+        ("rrr", 3, ("123", "13"), 1, "Broker 2 is down or out of sync"),
+        ("rrd", 3, ("123", "12"), 0, ""),  # The last pod is replaced first.
+        ("rrr", 3, ("123", "12"), 0, ""),
+        ("rrR", 3, ("123", "12"), 1, "Broker 3 is down or out of sync"),
+        ("rdR", 3, ("123", "13"), 0, ""),
+        ("RRd", 3, ("12", "12"), 0, ""),  # the rollback of a bad update
+        ("RdR", 3, ("123", "13"), 0, ""),
+        ("Drr", 3, ("123", "23"), 1, "Broker 1 is down"),
+        ("ddr", 3, ("123", "123"), 0, ""),  # There is no majority to lose.
+        ("rrr", 3, ("12", "12"), 1, "two replicas tolerate no failure"),
+        ("rrr", 3, ("2", "2"), 0, "one replica are unavailable"),
+        ("drrrr", 5, ("12345", "2345"), 0, ""),
+        ("drrrr", 5, ("145", "45"), 1, "would stop a/0."),
+        ("rrrrd", 3, ("125", "12"), 0, ""),  # The drain comes first.
+        ("rrr", 3, ("124", "12"), 1, "Broker 4 is down"),  # It has no pod.
+        ("rrr", 4, ("124", "12"), 0, ""),
+        ("rrr", 3, None, 0, "only the pods' readiness"),
+        ("drrrr", 5, None, 1, "Broker 1 is down"),
+        ("ddd", 3, None, 0, "only the pods' readiness"),
+    ):
+        lines, objects = [], []
+        for node, state in enumerate(brokers, 1):
+            up, restarts = state not in "dD", state.islower() and node <= wanted
+            lines.append(f"pod {node} {up:d} {state in 'rR':d} {restarts:d}")
+            objects.append({"node": node, "state": "up" if up else "down", "voter": True})
+        if partition:
+            replicas, in_sync = (list(map(int, ids)) for ids in partition)
+            row = {"partition": 0, "replicas": replicas, "in_sync": in_sync}
+            objects.append({"topic": "a", "partitions": [row]})
+            lines += json.dumps(objects, separators=(",", ":")).split("{")
+        command = ["busybox", "awk", "-v", f"wanted={wanted}", "-f", CHART + "/files/check.awk"]
+        report = run(command, status=status, stdin="\n".join(lines).encode()).decode()
+        expect(text in report if text else not report, f"{brokers} {partition}: {report}")
 
 
 def registry():
@@ -154,7 +232,7 @@ def network_policy():
 
     expect(allows(objects["StatefulSet"], 9093), "brokers cannot reach each other")
     backup = objects["CronJob-backup"]["spec"]["jobTemplate"]
-    for job in (objects["Job-resize"], objects["Job-configure"], backup):
+    for job in (objects["Job-check"], objects["Job-resize"], objects["Job-configure"], backup):
         expect(allows(job, 9092) and not allows(job, 9093), repr(job))
     for app, allowed in (("a", True), ("b", False)):
         client = {"spec": {"template": {"metadata": {"labels": {"app": app}}}}}
@@ -210,6 +288,9 @@ CHECKS = (
     ("the gateway advertises the address that clients use", gateway_address),
     ("roles and the groups claim", roles),
     ("without Helm, each change gets new jobs", jobs_without_helm),
+    ("the job gets the options of apply", options_of_apply),
+    ("the hook knows whether the pods will restart", template_hash),
+    ("an update is rejected only if a restart would cost a majority", majorities),
     ("the registry has a service, and its names are allowed", registry),
     ("on OpenShift no pod has a fixed user or group", openshift),
     ("the network policy opens the peer port only to brokers", network_policy),

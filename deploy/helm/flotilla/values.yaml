@@ -3,6 +3,8 @@ replicaCount: 3
 # Rejects a scale-down that bypasses the chart's hook, such as `kubectl scale`.
 # Creates a ValidatingAdmissionPolicy, which needs cluster-wide permissions.
 scaleGuard: false
+# Updates the brokers even if a restart would stop partitions, or the image is too old for the data.
+forceUpdate: false
 
 image:
   repository: flotilla
@@ -45,7 +47,8 @@ auth:
   # A Secret whose key `password` is the password of the super user `admin`.
   adminSecretName: ""
 
-# Sections of the file for `flotilla apply`. Removing an entry deletes nothing.
+# Sections of the file for `flotilla apply`. Removing an entry deletes nothing, unless
+# apply.prune lists its section.
 # Quote names that YAML reads as numbers or booleans, such as "0123" and "no".
 topics: []
 groups: []
@@ -56,6 +59,16 @@ roles: []
 quotas: []
 # Each user has a name, a secretName, and optionally a secretKey (default: password).
 users: []
+
+# How the job applies the sections above.
+apply:
+  # Deletes what the values do not list, in the whole cluster: acls, roles (their members), users,
+  # quotas, groups (their settings), and settings (of the listed entries). Never topics or `admin`.
+  prune: []
+  # The sections in which the job makes changes that need confirmation, such as a shorter retention.
+  confirm: [roles]
+  # If false, the job fails when a role in `roles` keeps a member that is not listed there.
+  allowOtherMembers: false
 
 zones:
   # Requires an even spread over zones, and sets broker.rack to each broker's zone.

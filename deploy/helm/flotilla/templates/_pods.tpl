@@ -43,6 +43,7 @@ securityContext:
 {{/*
 The pod template of a job that runs one of the image's scripts as the administrator.
   root, script, args   the context, and the command
+  command              the script's path, if it is not in the image
   volume               a volume source to mount at /mnt/SCRIPT
   account              a service account, if the script calls the Kubernetes API
   s3                   the `s3` values, if the script uses a bucket
@@ -75,7 +76,7 @@ spec:
   containers:
     - name: {{ .script }}
       {{- include "flotilla.container" .root | nindent 6 }}
-      command: [/usr/lib/flotilla/kubernetes/{{ .script }}]
+      command: [{{ .command | default (print "/usr/lib/flotilla/kubernetes/" .script) }}]
       args: {{ toStrings .args | toJson }}
       env:
         - {name: FLOTILLA_BOOTSTRAP_SERVER, value: {{ include "flotilla.seeds" (list .root 9092) | quote }}}

@@ -1,4 +1,3 @@
-{{- $s3 := ternary (dict) .Values.s3 (empty .Values.tier.url) -}}
 apiVersion: v1
 kind: ServiceAccount
 metadata: {{- include "flotilla.metadata" (list . "") | nindent 2 }}
@@ -30,10 +29,38 @@ spec:
       labels: {{- merge (include "flotilla.brokerLabels" . | fromYaml) .Values.podLabels | toYaml | nindent 8 }}
       annotations:
         kubectl.kubernetes.io/default-container: flotilla
+        flotilla/template: {{ include "flotilla.brokerHash" . | quote }}
         {{- with .Values.podAnnotations }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
     spec:
+      {{- include "flotilla.brokerSpec" . }}
+  # The claims outlive a scale-down and an uninstall.
+  volumeClaimTemplates:
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata:
+        name: data
+        annotations:
+          # The claims inherit the instance label, by which Argo CD may select what it deletes.
+          argocd.argoproj.io/sync-options: Prune=false,Delete=false
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.storage.className }}
+        storageClassName: {{ . | quote }}
+        {{- end }}
+        resources:
+          requests:
+            storage: {{ .Values.storage.size }}
+
+{{- /* Identifies the pod template, so that a hook can find the pods that an update will restart. */}}
+{{- define "flotilla.brokerHash" -}}
+{{ list (include "flotilla.brokerSpec" . | fromYaml) .Values.podLabels .Values.podAnnotations | toJson | sha256sum | trunc 16 }}
+{{- end }}
+
+{{- /* The spec of the pod template above, with its indentation. */}}
+{{- define "flotilla.brokerSpec" }}
+      {{- $s3 := ternary (dict) .Values.s3 (empty .Values.tier.url) }}
       {{- include "flotilla.pod" . | nindent 6 }}
       serviceAccountName: {{ include "flotilla.name" . }}
       automountServiceAccountToken: false
@@ -153,20 +180,4 @@ spec:
         {{- with .Values.extraVolumes }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
-  # The claims outlive a scale-down and an uninstall.
-  volumeClaimTemplates:
-    - apiVersion: v1
-      kind: PersistentVolumeClaim
-      metadata:
-        name: data
-        annotations:
-          # The claims inherit the instance label, by which Argo CD may select what it deletes.
-          argocd.argoproj.io/sync-options: Prune=false,Delete=false
-      spec:
-        accessModes: [ReadWriteOnce]
-        {{- with .Values.storage.className }}
-        storageClassName: {{ . | quote }}
-        {{- end }}
-        resources:
-          requests:
-            storage: {{ .Values.storage.size }}
+{{- end }}

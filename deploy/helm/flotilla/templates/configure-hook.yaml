@@ -13,6 +13,23 @@
 {{- with .Values.roles }}
   {{- $_ := set $file "roles" . }}
 {{- end }}
+{{- /* With --reuse-values, an earlier release's values have no `apply`. */}}
+{{- $apply := .Values.apply | default dict }}
+{{- $args := list .Values.replicaCount "/mnt/configure/cluster.yaml" }}
+{{- $confirm := dig "confirm" (list "roles") $apply }}
+{{- with $apply.prune }}
+  {{- $args = concat $args (list (print "--prune=" (join "," .)) "--all") }}
+  {{- /* Every deletion of a user needs confirmation. */}}
+  {{- if has "users" . }}
+    {{- $confirm = append $confirm "users" }}
+  {{- end }}
+{{- end }}
+{{- with $confirm }}
+  {{- $args = append $args (print "--confirm=" (join "," .)) }}
+{{- end }}
+{{- if not $apply.allowOtherMembers }}
+  {{- $args = append $args "--exact-roles" }}
+{{- end }}
 apiVersion: v1
 kind: ConfigMap
 metadata: {{- include "flotilla.metadata" (list . "-configure") | nindent 2 }}
@@ -23,5 +40,5 @@ data:
 {{- /* A rollback leaves topics alone: it could not remove partitions, and must not fail for that. */}}
 {{ include "flotilla.hookJob" (dict "root" . "suffix" "-configure" "hook" "post-install,post-upgrade"
      "retries" 2 "seconds" 3600 "input" (toYaml $file)
-     "pod" (dict "root" . "script" "configure" "args" (list .Values.replicaCount "/mnt/configure/cluster.yaml")
+     "pod" (dict "root" . "script" "configure" "args" $args
                  "volume" (dict "projected" (dict "sources" $sources)))) }}

@@ -15,6 +15,9 @@
 {{- if and (not .auth.enabled) (or .acls .roles .auth.adminSecretName) }}
   {{- fail "acls, roles and auth.adminSecretName have no effect without auth.enabled." }}
 {{- end }}
+{{- if and (.apply).prune (regexMatch `^0\.[0-6]\.` .image.tag) }}
+  {{- fail "apply.prune needs an image of 0.7.0 or later. An earlier one would delete nothing." }}
+{{- end }}
 {{- range .users }}
   {{- if and $.Values.auth.enabled (eq .name "admin") }}
     {{- fail "users cannot contain admin, whose password comes from auth.adminSecretName." }}

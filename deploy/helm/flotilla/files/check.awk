@@ -1,0 +1,98 @@
+# Reads what `pods` and `replicas` in `check` print. Exits with 1, and prints the reason, if a
+# rolling update would take the majority from a Raft group that has one now.
+#
+# Kubernetes restarts the outdated pods from the last to the first. Before each restart it waits
+# until all later pods are ready, but it ignores the earlier ones.
+
+# The value of a key in this line's JSON. A list is returned as "1,2,3".
+function value(key,    text) {
+    text = substr($0, index($0, "\"" key "\":") + length(key) + 3)
+    sub(text ~ /^\[/ ? "].*" : "[,}].*", "", text)
+    gsub(/["[]/, "", text)
+    return text
+}
+
+function is_up(id, in_sync) {
+    return runs[id] && !down[id] && index("," in_sync ",", "," id ",")
+}
+
+# Whether a replica will be in sync when Kubernetes stops the broker `stopped`. A pod that starts
+# is ready only once it has caught up, and the replicas of a leaving broker move first.
+function will_work(id, in_sync, stopped) {
+    if (id > wanted ? id <= n_pods : id > stopped && (restarts[id] || !ready[id]))
+        return 1
+    return id != stopped && ready[id] && is_up(id, in_sync)
+}
+
+# `needed` replicas must work during each restart. The default is a majority.
+function judge(group, replicas, in_sync, needed,    n, ids, i, k, up, working, missing) {
+    n = split(replicas, ids, ",")
+    for (i = 1; i <= n; i++)
+        up += is_up(ids[i] + 0, in_sync) ? 1 : 0
+    if (2 * up <= n)
+        return
+    for (i = 1; i <= n; i++) {
+        if (!restarts[ids[i]])
+            continue
+        working = 0
+        missing = ""
+        for (k = 1; k <= n; k++) {
+            if (will_work(ids[k] + 0, in_sync, ids[i] + 0))
+                working++
+            else if (k != i)
+                missing = ids[k]
+        }
+        if (working < (needed ? needed : int(n / 2) + 1))
+            return note(n == 1 ? "one" : n == 2 ? "two" : missing, group)
+    }
+}
+
+function note(cause, group) {
+    if (++count[cause] <= 3)
+        examples[cause] = examples[cause] (count[cause] > 1 ? ", " : "") group
+}
+
+function affected(cause) {
+    return examples[cause] (count[cause] > 3 ? " and " count[cause] - 3 " more partitions" : "")
+}
+
+function add(list, id) {
+    return list (list == "" ? "" : ",") id
+}
+
+$1 == "pod" {
+    runs[$2] = $3 + 0
+    ready[$2] = $4 + 0
+    restarts[$2] = $5 + 0
+    pods = add(pods, $2)
+    n_pods++
+}
+/^"node":/ {
+    down[value("node")] = value("state") == "down"
+    if (value("voter") == "true")
+        voters = add(voters, value("node"))
+}
+/^"topic":/ { topic = value("topic") }
+/^"partition":/ { judge(topic "/" value("partition"), value("replicas"), value("in_sync")) }
+
+END {
+    if (voters != "") {
+        judge("the controller", voters, voters)
+    } else {
+        print "Warning: Cannot read the cluster's replicas, so only the pods' readiness is checked."
+        judge("partitions", pods, pods, n_pods - 1)
+    }
+    if ("one" in count)
+        print "Warning: Partitions with one replica are unavailable while their broker restarts:",
+            affected("one") "."
+    for (cause in count) {
+        if (cause == "two")
+            print "A restart would stop " affected(cause) ", because two replicas tolerate no failure.",
+                "Run 'flotilla-admin partition move TOPIC --factor 3' first."
+        else if (cause != "one")
+            print "Broker " cause " is down or out of sync, so restarting another broker would stop",
+                affected(cause) ". Repair it first: 'flotilla-admin cluster health' shows how."
+        failed += cause != "one"
+    }
+    exit failed > 0
+}
