@@ -70,6 +70,10 @@ class HelmSuite:
         self.node = node
         self.authority = self.writer = None
 
+    @classmethod
+    def fetch(cls, image):
+        """Gets what the suite needs besides the image, while the network is still reachable."""
+
     def issue_certificates(self):
         """Fills the Secrets with the names that the chart would request from cert-manager."""
         objects = render(*PRODUCTION)

@@ -14,6 +14,7 @@ sys.path.extend(
 )
 
 from harness import Report
+from helm_changes import Changes
 from helm_lifecycle import Lifecycle
 from helm_rendering import CHECKS, NAMESPACE, promtool
 from kubernetes_node import Node, isolate, kubectl
@@ -21,6 +22,7 @@ from s3_servers import program
 
 SUITES = {
     "lifecycle": Lifecycle,
+    "changes": Changes,
 }
 
 
@@ -39,6 +41,7 @@ def main():
     # Both download a program while the network is still reachable.
     promtool()
     program("minio")
+    SUITES[args.suite].fetch(args.image)
     isolate()
     report, node = Report(), Node(os.path.join(args.logs, args.suite), NAMESPACE)
     report.suite("Helm: " + args.suite)
