@@ -366,30 +366,27 @@ static void warn_of_refusals(struct certificate_survey *s,
     }
 }
 
-static const char *copy_text(struct self_check *to, const char *text)
-{
-    return text == NULL ? NULL : arena_strdup(&to->arena, text);
-}
-
-void certificate_survey_run(struct certificate_survey *s, struct env *env,
-                            int64_t now_ms, struct self_check *out)
+struct self_check *certificate_survey_run(struct certificate_survey *s,
+                                          struct env *env, int64_t now_ms,
+                                          const char *restart_problem)
 {
     s->env = env;
     s->now_ms = now_ms;
     s->entries = arena_array(&s->arena, ENTRIES_MAX, sizeof *s->entries);
     add_listeners(s);
     add_outgoing(s);
-    out->n_certificates = s->n_entries;
-    out->certificates = arena_array(&out->arena, (size_t)s->n_entries,
-                                    sizeof *out->certificates);
+    struct certificate_expiry *list =
+        arena_array(&s->arena, (size_t)s->n_entries, sizeof *list);
     for (int i = 0; i < s->n_entries; i++) {
         const struct entry *e = &s->entries[i];
-        out->certificates[i] =
-            (struct certificate_expiry){copy_text(out, e->listener),
-                                        copy_text(out, e->store), e->expiry.ms};
+        list[i] =
+            (struct certificate_expiry){e->listener, e->store, e->expiry.ms};
     }
     warn_of_expiries(s);
-    warn_of_refusals(s, out->findings.restart_problem);
+    warn_of_refusals(s, restart_problem);
     buffer_append(&s->warnings, "", 1);
-    out->findings.warnings = copy_text(out, (const char *)s->warnings.data);
+    return self_check_copy(&(struct self_check){
+        .findings = {restart_problem, (const char *)s->warnings.data},
+        .n_certificates = s->n_entries,
+        .certificates = list});
 }

@@ -13,10 +13,11 @@ struct certificate_survey;
  * stores in use, and must outlive the result. */
 struct certificate_survey *certificate_survey_new(
     struct broker *broker, const struct broker_config *config);
-/* Sets the certificates and the warnings of `out`, whose restart problem must
- * be set already. Blocks, so call it on a worker. */
-void certificate_survey_run(struct certificate_survey *survey, struct env *env,
-                            int64_t now_ms, struct self_check *out);
+/* Returns the expiry times and warnings, together with `restart_problem`, which
+ * the warnings do not repeat. Blocks, so call it on a worker. */
+struct self_check *certificate_survey_run(struct certificate_survey *survey,
+                                          struct env *env, int64_t now_ms,
+                                          const char *restart_problem);
 void certificate_survey_free(struct certificate_survey *survey);
 
 #endif

@@ -51,11 +51,9 @@ static void check_run(struct env_work *work)
 {
     struct self_monitor *m = work->arg;
     int64_t begun_ms = env_monotonic_ms(work->env);
-    struct self_check *result = self_check_new();
     restart_check_run(&m->restart, work->env);
-    result->findings.restart_problem =
-        arena_strdup(&result->arena, m->restart.problem);
-    certificate_survey_run(m->survey, work->env, m->restart.now_ms, result);
+    struct self_check *result = certificate_survey_run(
+        m->survey, work->env, m->restart.now_ms, m->restart.problem);
     if (lacks_descriptors()) {
         self_check_free(result);
     } else {
