@@ -2,11 +2,36 @@
 
 #include "tools/cli/row.h"
 #include "tools/commands/node/node_impact.h"
+#include "tools/commands/partition/move_state.h"
 #include "tools/commands/partition/surviving_replicas.h"
 
-bool lost_disk_is_needed(const struct health_check *check, int32_t node)
+static bool needs_empty_brokers(const struct rd_kafka_metadata_partition *p,
+                                int32_t node, const json_t *empty)
 {
+    bool has_node = false;
+    int others = 0;
+    for (int i = 0; i < p->replica_cnt; i++) {
+        has_node |= p->replicas[i] == node;
+        others +=
+            p->replicas[i] != node && !move_state_has(empty, p->replicas[i]);
+    }
+    return has_node && disk_loss_of(p->replica_cnt, others) != DISK_LOSS_NONE;
+}
+
+bool lost_disk_is_needed(const struct health_check *check, int32_t node,
+                         const json_t *empty)
+{
+    const struct rd_kafka_metadata *m = check->metadata;
     struct nodes nodes;
+    /* For a few seconds after `cluster force-recover`, the cluster counts the
+     * replicas of empty brokers as in sync. */
+    for (int t = 0; t < m->topic_cnt; t++) {
+        for (int i = 0; i < m->topics[t].partition_cnt; i++) {
+            if (needs_empty_brokers(&m->topics[t].partitions[i], node, empty)) {
+                return true;
+            }
+        }
+    }
     if (!nodes_query(check->cli, check->timeout_ms, &nodes)) {
         return false;
     }

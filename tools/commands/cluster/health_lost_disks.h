@@ -7,8 +7,10 @@
 #include "tools/commands/cluster/health_warnings.h"
 
 /* Whether partitions would lose their majority with the broker's disk, so that
- * `node replace-disk` needs --lose-data. */
-bool lost_disk_is_needed(const struct health_check *check, int32_t node);
+ * `node replace-disk` needs --lose-data. `empty` has the ids of the brokers
+ * that run with an empty data directory. */
+bool lost_disk_is_needed(const struct health_check *check, int32_t node,
+                         const json_t *empty);
 
 /* The topics with partitions that lost their majority with replaced disks, as
  * arrays of names. The caller frees both. */

@@ -129,7 +129,7 @@ static void add_empty_broker(json_t *steps, const struct health_check *check,
                              node_id broker)
 {
     add(steps,
-        !lost_disk_is_needed(check, broker) ? MOUNT
+        !lost_disk_is_needed(check, broker, missing->empty) ? MOUNT
             "If the disk is lost, run `flotilla node replace-disk #`."
         : json_array_size(missing->silent) > 0 ? MOUNT
             "If the disk is lost, start the other brokers before you "
@@ -196,7 +196,7 @@ void health_steps_add_problems(json_t *steps, const struct cluster_health *h,
             move_state_has(missing->empty, p->broker)) {
             add_empty_broker(steps, check, missing, p->broker);
         } else if (p->kind == PROBLEM_BROKER_DOWN && h->leaderless.n > 0 &&
-                   lost_disk_is_needed(check, p->broker)) {
+                   lost_disk_is_needed(check, p->broker, missing->empty)) {
             add(steps,
                 START_OR_REPLACE
                 " with --lose-data, because partitions have no majority "
