@@ -144,6 +144,19 @@ def test_precedence_and_prompts(user: User, start_cluster: Start, port: int) -> 
     # This listener would accept the profile's login, if the command sent it.
     assert "add --profile prod" in user.run(f"topic list --wait 1 -b {secured}", 1)
 
+    pod = {
+        "FLOTILLA_PROFILE_FILE": str(user.profiles / "prod.properties"),
+        "FLOTILLA_BOOTSTRAP_SERVER": secured,
+    }
+    assert user.run("consume orders --exit -X isolation.level=read_uncommitted", **pod) == "a\n"
+    # The file's login would fail on the plain listener.
+    user.run(f"topic list -b {plain}", **pod)
+    user.run("topic list --command-config plain.properties", **pod)
+    user.run("topic list", **pod | {"FLOTILLA_BOOTSTRAP_SERVER": plain})
+    assert "--command-config" in user.run(f"topic list --wait 1 -b {secured}", 1, **pod)
+    for own in ("--profile none", "-X security.protocol=PLAINTEXT"):
+        assert "PROFILE_FILE" not in user.run(f"topic list --wait 1 {own}", 1, **pod)
+
     # A current profile that is missing is an error, but only for commands that would use it.
     (user.profiles / "prod.properties").unlink()
     assert "Profile prod does not exist" in user.run("topic list", 3)

@@ -6,15 +6,20 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "config/properties.h"
 #include "tools/cli/aliases.h"
 #include "tools/client/client.h"
 #include "tools/client/command_config.h"
 #include "tools/client/properties.h"
 
 #define REGISTRY_KEY "schema.registry.url"
+#define ADDRESS_VARIABLE "FLOTILLA_BOOTSTRAP_SERVER"
+#define FILE_VARIABLE "FLOTILLA_PROFILE_FILE"
 
 /* The profile of this process's command, or the default that it left out. */
 static const char *used, *skipped;
+/* Likewise for the file that FILE_VARIABLE names. */
+static const char *used_file, *skipped_file;
 
 /* NULL if the variable is unset or empty. */
 static const char *variable(const char *name)
@@ -95,7 +100,7 @@ static const char *unless_none(const char *name)
 const char *profile_default(void)
 {
     const char *name = variable(PROFILE_VARIABLE);
-    if (name == NULL && variable("FLOTILLA_BOOTSTRAP_SERVER") == NULL) {
+    if (name == NULL && variable(ADDRESS_VARIABLE) == NULL) {
         name = profile_current();
     }
     return unless_none(name);
@@ -119,11 +124,15 @@ static bool names_cluster(const struct cli *cli)
            client_property(cli, "metadata.broker.list", NULL) != NULL;
 }
 
+static const char *named_registry(const struct cli *cli)
+{
+    return cli_value(cli, "registry", client_property(cli, REGISTRY_KEY, NULL));
+}
+
 /* The same holds for another schema registry. */
 static void check_registry(const struct cli *cli)
 {
-    const char *named =
-        cli_value(cli, "registry", client_property(cli, REGISTRY_KEY, NULL));
+    const char *named = named_registry(cli);
     bool has_login = false, is_own = named == NULL;
     for (int i = 0; i < command_config_properties(); i++) {
         char key[256];
@@ -144,6 +153,47 @@ static void check_registry(const struct cli *cli)
     }
 }
 
+static bool compare_addresses(void *arg, const struct properties_line *line)
+{
+    bool *same = arg;
+    if (line->problem == NULL && strcmp(line->key, "bootstrap.servers") == 0) {
+        const char *addresses = variable(ADDRESS_VARIABLE);
+        *same = addresses != NULL && strcmp(line->value, addresses) == 0;
+    }
+    return true;
+}
+
+/* A script may point ADDRESS_VARIABLE at another cluster, which must not get
+ * the file's credentials. */
+static bool is_for_default_cluster(const struct cli *cli, const char *path)
+{
+    struct buffer text = {0};
+    bool same = false;
+    command_config_read_file(cli, path, &text);
+    properties_read((const char *)text.data, text.size, path, compare_addresses,
+                    &same);
+    buffer_free(&text);
+    return same;
+}
+
+/* The file applies only to a command with no connection settings of its own. */
+static void choose_file(struct cli *cli)
+{
+    const char *path = variable(FILE_VARIABLE);
+    if (path == NULL || is_offline(cli) || cli_has(cli, "profile") ||
+        variable(PROFILE_VARIABLE) != NULL || cli_has(cli, "command-config") ||
+        client_property(cli, "security.protocol", NULL) != NULL) {
+        return;
+    }
+    if (names_cluster(cli) || named_registry(cli) != NULL ||
+        !is_for_default_cluster(cli, path)) {
+        skipped_file = path;
+    } else {
+        used_file = path;
+        cli_insert(cli, 0, "command-config", path);
+    }
+}
+
 void profile_configure(struct cli *cli)
 {
     char path[LIMIT_PATH];
@@ -161,6 +211,8 @@ void profile_configure(struct cli *cli)
     if (used != NULL) {
         profile_require(cli, used, path);
         cli_insert(cli, 0, "command-config", path);
+    } else {
+        choose_file(cli);
     }
     if (cli_has(cli, "command-config")) {
         command_config_read(cli);
@@ -185,8 +237,7 @@ static const char *without_login(const char *urls)
 void profile_name_cluster(const struct cli *cli, char *text, size_t size)
 {
     const char *command = cli_command_name(cli);
-    const char *registry =
-        cli_value(cli, "registry", client_property(cli, REGISTRY_KEY, NULL));
+    const char *registry = named_registry(cli);
     bool only_registry =
         registry != NULL &&
         aliases_list_has("schema delete|schema register|schema skip-unreadable",
@@ -210,5 +261,15 @@ void profile_explain(const struct cli *cli)
                  "Profile %s was not used, because the options name a cluster. "
                  "To use its credentials there, add --profile %s.",
                  skipped, skipped);
+    } else if (used_file != NULL) {
+        cli_fail(cli, EXIT_DONE,
+                 "The connection settings are from %s (" FILE_VARIABLE ").",
+                 used_file);
+    } else if (skipped_file != NULL) {
+        cli_fail(cli, EXIT_DONE,
+                 FILE_VARIABLE
+                 " was not used, because the command has another address. To "
+                 "use its credentials there, add --command-config %s and -b.",
+                 skipped_file);
     }
 }

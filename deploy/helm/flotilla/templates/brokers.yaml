@@ -110,6 +110,9 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: FLOTILLA_BOOTSTRAP_SERVER
               value: {{ include "flotilla.seeds" (list . 9092) }}
+            {{- if .Values.tls.enabled }}
+            - {name: FLOTILLA_PROFILE_FILE, value: /tmp/admin.properties}
+            {{- end }}
             {{- include "flotilla.configEnv" . | trim | nindent 12 }}
             {{- with include "flotilla.s3Env" $s3 }}{{ trim . | nindent 12 }}{{ end }}
             {{- with .Values.extraEnv }}
