@@ -206,7 +206,7 @@ static const struct command commands[] = {
     {"partition transfer-leader", "TOPIC[/N]...", CLI_SOME,
      "Make another replica the leader.", partition_transfer_more,
      partition_transfer_options, partition_transfer_run},
-    {"partition force-recover", "TOPIC[/N]...", CLI_SOME,
+    {"partition force-recover", "TOPIC[/N]...", CLI_ANY,
      "Recover after losing a majority.", partition_recover_more,
      partition_recover_options, partition_recover_run},
     {"plan list", "", 0, "Show pending moves and their progress.",

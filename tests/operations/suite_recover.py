@@ -9,7 +9,7 @@ from harness import expect, run, until
 from launcher import Cluster
 
 TOPIC = "kept"
-REFUSED, PARTLY = 4, 5
+USAGE, REFUSED, PARTLY = 2, 4, 5
 LINES = 5000
 
 
@@ -31,9 +31,12 @@ class Recover:
         finally:
             self.cluster.close(self.report.failed())
 
-    def offline(self, status=0):
+    def offline(self, *options, status=0):
         run([self.cluster.binary, "cluster", "force-recover", "--yes", "--config",
-             self.cluster.path(3, "server.properties")], status=status)
+             self.cluster.path(3, "server.properties"), *options], status=status)
+
+    def is_marked(self):
+        return os.path.exists(self.cluster.path(3, "data/force-recover"))
 
     def states(self):
         return [n["state"] for n in self.cluster.ask("node list")]
@@ -48,6 +51,10 @@ class Recover:
             f.writelines("%d\n" % i for i in range(LINES))
         self.cluster.call("produce %s -l %s" % (TOPIC, lines))
         self.cluster.call("cluster health --until-healthy --wait 60")
+        self.offline("--stop-broker", status=REFUSED)  # there is a controller
+        expect(not self.is_marked(), "a rejected recovery would happen at the next start")
+        self.cluster.call("partition force-recover", status=USAGE)
+        self.cluster.call("partition force-recover other --all", status=USAGE)
 
     def lose(self):
         """Stopped first, so that the third has all that was acknowledged."""
@@ -61,13 +68,15 @@ class Recover:
         self.offline(status=REFUSED)  # it runs
 
     def metadata(self):
-        self.cluster.end(3, signal.SIGTERM)
-        self.offline()
+        pid = self.cluster.pid(3)
+        self.offline("--stop-broker", "--dry-run")
+        expect(not self.is_marked(), "a dry run began the recovery")
+        self.offline("--stop-broker")
+        self.cluster.wait_dead(3, pid)
         self.cluster.restart(3)
         self.cluster.call("cluster status --wait 60")
         until(lambda: self.states() == ["down", "down", "up"], lambda: repr(self.states()))
-        expect(not os.path.exists(self.cluster.path(3, "data/force-recover")),
-               "it would go on alone again")
+        expect(not self.is_marked(), "it would go on alone again")
 
     def replace(self):
         self.cluster.call("node replace-disk 1 --yes", status=REFUSED)
@@ -78,12 +87,16 @@ class Recover:
     def partitions(self):
         rows = self.cluster.ask("partition force-recover %s --yes --wait 60" % TOPIC)
         expect([r["state"] for r in rows] == ["recovered"] * 6, repr(rows))
-        self.cluster.call("partition force-recover other single --yes --wait 60", status=PARTLY)
+        rows = json.loads(self.cluster.call("partition force-recover --all --yes --wait 60 -o json",
+                                            status=PARTLY))
+        expect(sorted((r["topic"], r["state"]) for r in rows) ==
+               [("other", "recovered"), ("single", "refused"), ("single", "refused")], repr(rows))
         self.cluster.call("partition force-recover single --yes --wait 60", status=REFUSED)
         self.cluster.call("topic delete single --yes")
         self.cluster.call("cluster health --until-healthy --wait 60")
         rows = self.cluster.ask("partition force-recover %s --yes" % TOPIC)
         expect([r["state"] for r in rows] == ["has a leader"] * 6, repr(rows))
+        expect(self.cluster.ask("partition force-recover --all") == [], "a partition is left")
 
     def read(self):
         lines = self.cluster.call("consume %s -e" % TOPIC).split()

@@ -81,6 +81,28 @@ bool local_get(const char *data, const char *path, struct buffer *answer)
     return true;
 }
 
+bool local_lacks_controller(const char *data)
+{
+    struct buffer answer = {0};
+    bool lacks = local_get(data, "/healthz?verbose", &answer) &&
+                 strstr((const char *)answer.data, "[-]registered ") != NULL;
+    buffer_free(&answer);
+    return lacks;
+}
+
+pid_t local_process(const char *data)
+{
+    struct ucred peer;
+    socklen_t size = sizeof peer;
+    int fd = connect_to(data);
+    if (fd < 0) {
+        return 0;
+    }
+    bool known = getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0;
+    close(fd);
+    return known ? peer.pid : 0;
+}
+
 /* Collects the failed checks, from lines like "[-]registered failed: why". */
 static json_t *reasons_of(char *answer)
 {

@@ -4,6 +4,8 @@
 #ifndef TOOLS_COMMANDS_CLUSTER_LOCAL_HEALTH_H
 #define TOOLS_COMMANDS_CLUSTER_LOCAL_HEALTH_H
 
+#include <sys/types.h>
+
 #include "base/buffer.h"
 #include "base/limits.h"
 #include "tools/cli/cli.h"
@@ -17,6 +19,10 @@ bool local_find(const struct cli *cli, char data[LIMIT_PATH]);
 /* Sends a GET for `path` to the admin socket. Stores the response from its
  * status code on, NUL-terminated. False if no response arrives in time. */
 bool local_get(const char *data, const char *path, struct buffer *answer);
+/* Whether the broker responds that it has no contact with a controller. */
+bool local_lacks_controller(const char *data);
+/* The broker's process id, or 0 if it is unknown, as in another container. */
+pid_t local_process(const char *data);
 
 /* The configured data directory or, in the image, the only default one that has
  * a broker's data. NULL if there is none. The caller frees it. */

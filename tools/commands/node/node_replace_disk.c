@@ -298,7 +298,7 @@ int node_replace_disk_run(struct cli *cli)
                 : json_array_size(rows) > 0
                     ? "Broker %d has rejoined. To recover the partitions "
                       "without a leader from their surviving replicas, run "
-                      "`flotilla partition force-recover`.\n"
+                      "`flotilla partition force-recover --all`.\n"
                     : "Broker %d has recovered all its replicas.\n",
                 (int)id);
         }

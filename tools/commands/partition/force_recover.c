@@ -1,6 +1,7 @@
 #include "tools/commands/partition/force_recover.h"
 
 #include <errno.h>
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -26,6 +27,8 @@
 
 /* ---- partitions ---------------------------------------------------------- */
 const struct cli_option partition_recover_options[] = {
+    {"all", 0, NULL,
+     "every partition that needs it, also of the internal topics"},
     {"drop-corrupt", 0, NULL, "give up data that no replica has intact"},
     CLI_CLIENT_OPTIONS,
     CLI_CONFIRM_OPTIONS,
@@ -42,7 +45,7 @@ const char partition_recover_more[] =
     "replica can replace, the command names the offsets and fails, unless\n"
     "--drop-corrupt is given. This also works at replication factor 1.\n"
     "Examples:\n"
-    "  flotilla partition force-recover orders --dry-run\n"
+    "  flotilla partition force-recover --all --dry-run\n"
     "  flotilla partition force-recover orders payments/3 --yes\n";
 
 static void set_election_result(
@@ -168,6 +171,54 @@ static int recover_all(const struct cli *cli, json_t *rows)
     return final_status(rows, status);
 }
 
+/* The replicas decide this, because after `cluster force-recover` the metadata
+ * can name leaders that are gone. A partition with a leader still counts while
+ * it is being verified or is corrupt, so that the command can be repeated. */
+static bool needs_recovery(const json_t *row)
+{
+    const json_t *replica;
+    size_t i;
+    json_array_foreach(json_object_get(row, "left"), i, replica)
+    {
+        if (survivor_is(replica, REPLICA_VERIFYING) ||
+            survivor_is(replica, REPLICA_CORRUPT) ||
+            survivor_is(replica, REPLICA_UNUSABLE)) {
+            return true;
+        }
+    }
+    return !salvage_state_is(row, "has a leader");
+}
+
+/* The chosen partitions, with their surviving replicas. NULL after an error. */
+static json_t *choose_partitions(const struct cli *cli, int *status)
+{
+    bool all = cli_has(cli, "all");
+    size_t i;
+    json_t *row;
+    json_t *rows =
+        all ? partition_all(cli, status) : partition_named(cli, status);
+    if (rows == NULL) {
+        return NULL;
+    }
+    json_array_foreach(rows, i, row)
+    {
+        json_object_del(row, "whole");
+        json_object_set_new(row, "dropped", json_null());
+        json_object_set_new(row, "state", json_string("would be asked for"));
+        json_object_set_new(row, "why", json_null());
+    }
+    survivors_add(cli, rows);
+    json_t *chosen = json_array();
+    json_array_foreach(rows, i, row)
+    {
+        if (!all || needs_recovery(row)) {
+            json_array_append(chosen, row);
+        }
+    }
+    json_decref(rows);
+    return chosen;
+}
+
 int partition_recover_run(struct cli *cli)
 {
     static const struct output_column columns[] = {
@@ -182,21 +233,17 @@ int partition_recover_run(struct cli *cli)
         {"DROPPED", "dropped", false, false},
         {0}};
     int status = EXIT_DONE;
-    size_t i;
-    json_t *row;
     cli_output(cli);
-    json_t *rows = partition_named(cli, &status);
+    cli_arguments_or(cli, "all");
+    json_t *rows = choose_partitions(cli, &status);
     if (rows == NULL) {
         return status;
     }
-    json_array_foreach(rows, i, row)
-    {
-        json_object_del(row, "whole");
-        json_object_set_new(row, "dropped", json_null());
-        json_object_set_new(row, "state", json_string("would be asked for"));
-        json_object_set_new(row, "why", json_null());
+    if (json_array_size(rows) == 0) {
+        output_rows_or(cli, rows, columns, "Every partition has a leader.\n");
+        json_decref(rows);
+        return status;
     }
-    survivors_add(cli, rows);
     if (cli_output(cli) != OUTPUT_JSON) {
         survivors_print(cli, rows);
         printf("\n");
@@ -224,6 +271,8 @@ int partition_recover_run(struct cli *cli)
 const struct cli_option cluster_recover_options[] = {
     {"config", 0, "FILE", "server.properties of this machine's broker"},
     {"define", 'D', "KEY=VALUE", "log.dirs=DIR, if no file sets it"},
+    {"stop-broker", 0, NULL,
+     "stop the broker if it is running; Kubernetes restarts it"},
     CLI_CONFIRM_OPTIONS,
     CLI_OUTPUT_OPTION,
     {0}};
@@ -231,22 +280,27 @@ const char cluster_recover_more[] =
     "Use this when a majority of the metadata voters have permanently lost\n"
     "their disks, so that no controller can be elected. Run it on the machine\n"
     "of a stopped broker that still has its disk. When restarted, that broker\n"
-    "continues from its own copy of the metadata.\n"
+    "continues from its own copy of the metadata. In a broker's pod, add\n"
+    "--stop-broker.\n"
     "Run it on one broker only, and never if the others can come back with\n"
     "their data: you would get two clusters. Afterwards, use `flotilla node\n"
     "replace-disk` to readmit the other brokers, and `flotilla partition\n"
-    "force-recover` to recover the partitions.\n"
+    "force-recover --all` to recover the partitions.\n"
     "Example:\n"
     "  flotilla cluster force-recover --config "
     "/etc/flotilla/server.properties\n";
 
 static void print_metadata_recovery(struct cli *cli, const char *data,
-                                    bool alone)
+                                    bool alone, bool stopping)
 {
     if (cli_output(cli) == OUTPUT_JSON) {
         output_json_new(json_pack("[{s:o, s:b}]", "log_dir",
                                   output_bytes(data, strlen(data)), "alone",
                                   alone));
+    } else if (alone && stopping) {
+        printf(
+            "The broker is stopping. Start it again, unless Kubernetes does. "
+            "It will recover the metadata as the only voter.\n");
     } else if (alone) {
         printf(
             "Start the broker. It will recover the metadata as the only "
@@ -272,11 +326,80 @@ static const char *cluster_of(const char *data)
     return id;
 }
 
+static bool is_running(const struct cli *cli, const char *data)
+{
+    char running[LIMIT_PATH];
+    return local_find(cli, running) && strcmp(running, data) == 0;
+}
+
+/* Sets `broker` to the process to stop, or to 0 if none is running. */
+static int check_broker(const struct cli *cli, const char *data, pid_t *broker)
+{
+    *broker = 0;
+    if (!is_running(cli, data)) {
+        return EXIT_DONE;
+    }
+    if (!cli_has(cli, "stop-broker")) {
+        return cli_fail(cli, EXIT_REFUSED,
+                        "A broker is running on the data directory %s. Stop it "
+                        "first, or in its pod run `flotilla cluster "
+                        "force-recover --stop-broker`.",
+                        data);
+    }
+    if (!local_lacks_controller(data)) {
+        return cli_fail(cli, EXIT_REFUSED,
+                        "The broker on the data directory %s does not report "
+                        "the loss of the controller, so it was not stopped. "
+                        "Run `flotilla cluster health` for the next step.",
+                        data);
+    }
+    *broker = local_process(data);
+    return *broker > 0
+               ? EXIT_DONE
+               : cli_fail(cli, EXIT_REFUSED,
+                          "The broker on the data directory %s runs in another "
+                          "container. Run the command there, or stop it first.",
+                          data);
+}
+
+/* The marker must not stay beside a broker that keeps running: it would force a
+ * recovery at some later start, when the other voters may be back. */
+static int begin_recovery(struct cli *cli, const char *data)
+{
+    char marker[LIMIT_PATH];
+    pid_t broker;
+    int status = check_broker(cli, data, &broker); /* a prompt can take long */
+    if (status != EXIT_DONE) {
+        return status;
+    }
+    snprintf(marker, sizeof marker, "%s/" QUORUM_RECOVERY_FILE, data);
+    if (broker > 0 && access(marker, F_OK) == 0) {
+        return cli_fail(cli, EXIT_REFUSED,
+                        "The broker on the data directory %s is already "
+                        "recovering the metadata. Its log shows the progress.",
+                        data);
+    }
+    if (!file_write_atomic(marker, "0\n")) {
+        return cli_fail(cli, EXIT_FAILED, "Cannot write %s: %s.", marker,
+                        strerror(errno));
+    }
+    if (broker > 0 && kill(broker, SIGTERM) != 0) {
+        status = cli_fail(cli, EXIT_FAILED,
+                          "Cannot stop the broker (process %ld): %s. Run the "
+                          "command as its user.",
+                          (long)broker, strerror(errno));
+        unlink(marker);
+        return status;
+    }
+    print_metadata_recovery(cli, data, true, broker > 0);
+    return EXIT_DONE;
+}
+
 int cluster_recover_run(struct cli *cli)
 {
-    char running[LIMIT_PATH], path[LIMIT_PATH];
+    char path[LIMIT_PATH];
     char *data = local_data_directory(cli);
-    int status = EXIT_DONE;
+    pid_t broker;
     cli_output(cli);
     if (data == NULL) {
         cli_usage(cli,
@@ -284,18 +407,18 @@ int cluster_recover_run(struct cli *cli)
                   "log.dirs=DIR.");
     }
     snprintf(path, sizeof path, "%s/meta.properties", data);
-    if (local_find(cli, running) && strcmp(running, data) == 0) {
-        status = cli_fail(
-            cli, EXIT_REFUSED,
-            "A broker is running on the data directory %s. Stop it first.",
-            data);
-    } else if (access(path, R_OK) != 0) {
+    int status = check_broker(cli, data, &broker);
+    if (status != EXIT_DONE) {
+        mem_free(data);
+        return status;
+    }
+    if (access(path, R_OK) != 0) {
         status = cli_fail(cli, EXIT_NOT_FOUND,
                           "Cannot read meta.properties in the data directory "
                           "%s: %s. Check --config or -D log.dirs.",
                           data, strerror(errno));
     } else if (cli_has(cli, "dry-run")) {
-        print_metadata_recovery(cli, data, false);
+        print_metadata_recovery(cli, data, false, false);
     } else if (!cli_confirmed(
                    cli,
                    "Recover the metadata of cluster %s from %s alone? Confirm "
@@ -304,13 +427,7 @@ int cluster_recover_run(struct cli *cli)
                    cluster_of(data), data)) {
         status = EXIT_REFUSED;
     } else {
-        snprintf(path, sizeof path, "%s/" QUORUM_RECOVERY_FILE, data);
-        if (file_write_atomic(path, "0\n")) {
-            print_metadata_recovery(cli, data, true);
-        } else {
-            status = cli_fail(cli, EXIT_FAILED, "Cannot write %s: %s.", path,
-                              strerror(errno));
-        }
+        status = begin_recovery(cli, data);
     }
     mem_free(data);
     return status;

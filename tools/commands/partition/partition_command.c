@@ -149,6 +149,15 @@ static int read_nodes(const struct cli *cli, int32_t out[REPLICAS_MAX])
     return n;
 }
 
+static void add_row(json_t *rows, const char *topic,
+                    const struct rd_kafka_metadata_partition *p, bool whole)
+{
+    json_t *from = output_ids(p->replicas, p->replica_cnt);
+    json_array_append_new(
+        rows, json_pack("{s:s, s:i, s:o, s:b}", "topic", topic, "partition",
+                        (int)p->id, "from", from, "whole", whole));
+}
+
 /* Adds a row for each partition that an argument names. On failure, prints an
  * error, sets *status and returns false. */
 static bool add_named(const struct cli *cli,
@@ -171,10 +180,7 @@ static bool add_named(const struct cli *cli,
         if (only >= 0 && p->id != only) {
             continue;
         }
-        json_t *from = output_ids(p->replicas, p->replica_cnt);
-        json_array_append_new(
-            rows, json_pack("{s:s, s:i, s:o, s:b}", "topic", name, "partition",
-                            (int)p->id, "from", from, "whole", only < 0));
+        add_row(rows, name, p, only < 0);
         found = true;
     }
     if (!found) {
@@ -199,6 +205,24 @@ json_t *partition_named(const struct cli *cli, int *status)
         json_decref(rows);
         return NULL;
     }
+    return rows;
+}
+
+json_t *partition_all(const struct cli *cli, int *status)
+{
+    const struct rd_kafka_metadata *metadata =
+        node_sees_all(cli, status) ? client_metadata(cli, status) : NULL;
+    if (metadata == NULL) {
+        return NULL;
+    }
+    json_t *rows = json_array();
+    for (int t = 0; t < metadata->topic_cnt; t++) {
+        const struct rd_kafka_metadata_topic *topic = &metadata->topics[t];
+        for (int i = 0; i < topic->partition_cnt; i++) {
+            add_row(rows, topic->topic, &topic->partitions[i], true);
+        }
+    }
+    client_metadata_free(metadata);
     return rows;
 }
 

@@ -27,5 +27,7 @@ int partition_move_begin(const struct cli *cli, json_t *rows);
 /* Rows (topic, partition, from, whole) of the partitions in the arguments. On
  * failure, prints an error, sets *status and returns NULL. */
 json_t *partition_named(const struct cli *cli, int *status);
+/* As partition_named, for all topics, including the internal ones. */
+json_t *partition_all(const struct cli *cli, int *status);
 
 #endif
