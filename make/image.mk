@@ -55,7 +55,7 @@ image-test: deps-foreign image-archive engine
 kubernetes-test: image-archive engine
 	@./make/deps.sh dnsmasq-base python3-venv
 	@python3 tests/packaging/kubernetes_test.py --build $(B) --image $(IMAGE)
-HELM_SUITES := lifecycle changes
+HELM_SUITES := lifecycle changes recovery
 KUBERNETES_TOOLS := $(abspath $(B))/kubernetes
 $(B)/kubernetes/bin/helm:
 	@$(REQUIRE_MICROMAMBA)

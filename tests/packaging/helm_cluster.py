@@ -111,12 +111,12 @@ class HelmSuite:
         expect_brokers(3)
         expect("2592000000" in admin("config", "get", "--topic", "orders"), "no retention.ms")
 
-    def load(self):
+    def load(self, *options):
         spec = render(*VALUES)["CronJob-backup"]["spec"]["jobTemplate"]["spec"]["template"]["spec"]
         spec["containers"][0].update(command=["sleep"], args=["86400"])
         apply("v1", "Pod", "client", spec=spec)
         kubectl("wait", "pod/client", "--for=condition=Ready", TIMEOUT)
-        self.writer = Writer(client("produce", "orders", "--wait", str(WAIT_S)))
+        self.writer = Writer(client("produce", "orders", "--wait", str(WAIT_S), *options))
         self.writer.start()
         run(client("consume", "orders", "-n", "100"), WAIT_S, stdin=b"")
         fails(client("topic", "create", "other"), "TOPIC_AUTHORIZATION_FAILED")

@@ -16,6 +16,7 @@ sys.path.extend(
 from harness import Report
 from helm_changes import Changes
 from helm_lifecycle import Lifecycle
+from helm_recovery import Recovery
 from helm_rendering import CHECKS, NAMESPACE, promtool
 from kubernetes_node import Node, isolate, kubectl
 from s3_servers import program
@@ -23,6 +24,7 @@ from s3_servers import program
 SUITES = {
     "lifecycle": Lifecycle,
     "changes": Changes,
+    "recovery": Recovery,
 }
 
 

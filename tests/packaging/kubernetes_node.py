@@ -40,15 +40,15 @@ disable_apparmor = true
 bin_dir = "/usr/lib/cni"
 conf_dir = "%s"
 """
-# As in most clusters, an address or a "no such name" answer is cached for 30 seconds.
+DNS_CACHE_S = 30  # as in most clusters, for an address and for a "no such name" answer
 COREFILE = f""". {{
     bind {ADDRESS}
     errors
     kubernetes cluster.local in-addr.arpa ip6.arpa {{
         kubeconfig kubeconfig test
-        ttl 30
+        ttl {DNS_CACHE_S}
     }}
-    cache 30
+    cache {DNS_CACHE_S}
     loadbalance
 }}
 """

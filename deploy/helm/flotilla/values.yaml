@@ -16,6 +16,9 @@ image:
 # The name of the StatefulSet and its service. It cannot change after the installation.
 fullnameOverride: ""
 clusterDomain: cluster.local
+# A free cluster IP for each broker. Its name then keeps that address when its pod is replaced,
+# so nobody waits for a DNS cache. Needs CoreDNS, and permission to create an EndpointSlice.
+brokerAddresses: []
 
 # Keys of server.properties. A change restarts the brokers one at a time.
 # The values appear in the pod's spec, so pass passwords from Secrets with extraEnv.

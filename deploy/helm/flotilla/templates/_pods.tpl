@@ -47,6 +47,7 @@ The pod template of a job that runs one of the image's scripts as the administra
   volume               a volume source to mount at /mnt/SCRIPT
   account              a service account, if the script calls the Kubernetes API
   s3                   the `s3` values, if the script uses a bucket
+  profileFile          true if the script writes the file with which plain `flotilla` connects
   optionalSecrets      true if the job can run before the Secrets exist
 */}}
 {{- define "flotilla.jobPod" -}}
@@ -80,6 +81,9 @@ spec:
       args: {{ toStrings .args | toJson }}
       env:
         - {name: FLOTILLA_BOOTSTRAP_SERVER, value: {{ include "flotilla.seeds" (list .root 9092) | quote }}}
+        {{- if .profileFile }}
+        - {name: FLOTILLA_PROFILE_FILE, value: /tmp/admin.properties}
+        {{- end }}
         {{- with include "flotilla.s3Env" $s3 }}{{ trim . | nindent 8 }}{{ end }}
       resources: {{- toYaml $values.jobs.resources | nindent 8 }}
       volumeMounts:

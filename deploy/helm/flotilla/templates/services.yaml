@@ -8,6 +8,10 @@ spec:
   # Brokers must resolve each other's names before any of them is ready.
   publishNotReadyAddresses: true
   selector: {{- include "flotilla.brokerLabels" . | nindent 4 }}
+    {{- if .Values.brokerAddresses }}
+    # No pod has this label. Without a selector, Kubernetes would keep the old endpoints.
+    flotilla/addresses: static
+    {{- end }}
   ports:
     - {name: kafka, port: 9092}
     - {name: peers, port: 9093}
