@@ -21,6 +21,7 @@ from helm_cluster import (
 from helm_rendering import NAMESPACE, PRODUCTION, TEMPLATE, fails, render
 from kubernetes_node import DNS_CACHE_S, SERVICE_SUBNET, SOCKET, kubectl
 from manual import REPOSITORY, blocks
+from stores import openssl
 
 PAGES = (REPOSITORY / "docs/kubernetes.md", REPOSITORY / "docs/kubernetes-recovery.md")
 # Each pair has a name in the manual, and the name on the test's node.
@@ -93,9 +94,15 @@ def commands_in(text):
     return re.findall(r"`(flotilla [^`]+)`", text)
 
 
-def next_steps(pod):
-    health = kubectl("exec", pod, "--", "flotilla", "cluster", "health", status=1)
-    return "\n".join(re.findall(r"next step: .*", health))
+def await_next_step(pod, beginning):
+    """Waits until a next step of `cluster health` has such a command, and returns the command."""
+
+    def find(health):
+        commands = commands_in("".join(re.findall(r"next step: .*", health)))
+        return [command for command in commands if command.startswith(beginning)]
+
+    health = ("exec", pod, "--", "flotilla", "cluster", "health")
+    return find(comes_to(lambda: kubectl(*health, status=None), find, WAIT_S, 1))[0]
 
 
 def type_in(pod, command):
@@ -155,6 +162,24 @@ class Recovery(HelmSuite):
             run(["sh", "-c", command], WAIT_S)
         self.follow("Recovery on Kubernetes")
 
+    def expiring_certificate(self):
+        def await_warning(expected):
+            def matches(health):
+                warning = r"Brokers 1, 2, 3: .*flotilla-peer-tls.* expires in 2 days"
+                return bool(re.search(warning, "".join(health["warnings"]))) == expected
+
+            comes_to(lambda: query("cluster", "health", "--until-healthy"), matches, WAIT_S, 2)
+
+        files = self.node.files
+        short = openssl("x509", "-in", files / "flotilla-peer-tls.crt", "-days", 2,
+                        "-CA", self.authority.pem, "-CAkey", files / "ca.key")  # fmt: skip
+        patch = json.dumps({"stringData": {"tls.crt": short.decode()}})
+        kubectl("patch", "secret", "flotilla-peer-tls", "--patch", patch)
+        await_warning(True)
+        self.issue_certificates()
+        await_warning(False)
+        self.clients_continue()
+
     def scaling(self):
         self.follow("Scaling")
         expect_brokers(3)
@@ -198,19 +223,33 @@ class Recovery(HelmSuite):
         replace = "flotilla node replace-disk 3"
         comes_to(lambda: commands_in(kubectl("logs", "flotilla-2", status=None)),
                  lambda commands: replace in commands, WAIT_S, 1)  # fmt: skip
-        steps = next_steps("flotilla-2")
-        expect(replace in commands_in(steps), steps)
-        type_in("flotilla-2", replace)
+        type_in("flotilla-2", await_next_step("flotilla-2", replace))
+        expect_brokers(3)
+        self.clients_continue()
+
+    def lose_majority(self, first, second):
+        """The survivor has every acknowledged record, because it was needed for the majority."""
+        self.lose_volume(first)
+        self.clients_continue()
+        self.lose_volume(second)
+
+    def printed_steps_without_majority(self):
+        self.lose_majority(1, 2)
+        recover = await_next_step("flotilla-0", "flotilla cluster force-recover")
+        fails(["kubectl", "exec", "flotilla-0", "--", *recover.split(), "--yes"], "--stop-broker")
+        for beginning in (
+            recover,
+            "flotilla node replace-disk 2 --lose-data",
+            "flotilla node replace-disk 3 --lose-data",
+            "flotilla partition force-recover",
+        ):
+            type_in("flotilla-0", await_next_step("flotilla-0", beginning))
         expect_brokers(3)
         self.clients_continue()
 
     def two_volumes(self):
-        """The survivor has every acknowledged record, because it was needed for the majority."""
-        self.lose_volume(0)
-        self.clients_continue()
-        self.lose_volume(1)
-        comes_to(lambda: next_steps("flotilla-2"),
-                 lambda steps: "cluster force-recover" in steps, WAIT_S, 1)  # fmt: skip
+        self.lose_majority(0, 1)
+        await_next_step("flotilla-2", "flotilla cluster force-recover")
         output = self.follow("Two lost volumes")
         for topic in ("orders", "__consumer_offsets", "_schemas"):
             expect(re.search(rf"(?m)^{topic} .* recovered", output), output)
@@ -265,12 +304,14 @@ class Recovery(HelmSuite):
             ("a producer writes and a group reads", self.start_clients),
             ("flotilla is the administrator unless it has options of its own", self.own_options),
             ("the commands in the release's notes work", self.notes),
+            ("an expiring certificate is reported until it is renewed", self.expiring_certificate),
             ("all pods are deleted at once", self.restart_all),
             ("the manual's commands add and remove brokers", self.scaling),
             ("one lost volume is replaced", self.one_volume),
             ("the cluster recovers from two lost volumes", self.two_volumes),
             ("all pods are deleted at once, with brokerAddresses", self.fixed_addresses),
-            ("the steps in the log and in cluster health work as typed", self.printed_steps),
+            ("the next step for one lost volume works as typed", self.printed_steps),
+            ("the next steps for two work as typed", self.printed_steps_without_majority),
             ("every record was acknowledged and read, in order", self.finish_clients),
             ("one topic is restored beside its original", self.restore_topic),
             ("a new release is restored from the backup", self.restore_cluster),

@@ -280,8 +280,8 @@ const char cluster_recover_more[] =
     "Use this when a majority of the metadata voters have permanently lost\n"
     "their disks, so that no controller can be elected. Run it on the machine\n"
     "of a stopped broker that still has its disk. When restarted, that broker\n"
-    "continues from its own copy of the metadata. In a broker's pod, add\n"
-    "--stop-broker.\n"
+    "continues from its own copy of the metadata. In a broker's pod, the\n"
+    "command offers to stop the broker; with --yes, add --stop-broker.\n"
     "Run it on one broker only, and never if the others can come back with\n"
     "their data: you would get two clusters. Afterwards, use `flotilla node\n"
     "replace-disk` to readmit the other brokers, and `flotilla partition\n"
@@ -332,6 +332,15 @@ static bool is_running(const struct cli *cli, const char *data)
     return local_find(cli, running) && strcmp(running, data) == 0;
 }
 
+/* A container ends with its first process, so a broker in that place cannot be
+ * stopped beforehand. A person is then asked, but a script needs the option. */
+static bool may_stop(const struct cli *cli, const char *data)
+{
+    return cli_has(cli, "stop-broker") ||
+           (local_process(data) == 1 && !cli_has(cli, "yes") &&
+            isatty(STDIN_FILENO));
+}
+
 /* Sets `broker` to the process to stop, or to 0 if none is running. */
 static int check_broker(const struct cli *cli, const char *data, pid_t *broker)
 {
@@ -339,7 +348,7 @@ static int check_broker(const struct cli *cli, const char *data, pid_t *broker)
     if (!is_running(cli, data)) {
         return EXIT_DONE;
     }
-    if (!cli_has(cli, "stop-broker")) {
+    if (!may_stop(cli, data)) {
         return cli_fail(cli, EXIT_REFUSED,
                         "A broker is running on the data directory %s. Stop it "
                         "first, or in its pod run `flotilla cluster "
@@ -421,9 +430,10 @@ int cluster_recover_run(struct cli *cli)
         print_metadata_recovery(cli, data, false, false);
     } else if (!cli_confirmed(
                    cli,
-                   "Recover the metadata of cluster %s from %s alone? Confirm "
+                   "%s the metadata of cluster %s from %s alone? Confirm "
                    "only if a majority of the metadata voters have "
                    "permanently lost their disks.",
+                   broker > 0 ? "Stop the broker, and recover" : "Recover",
                    cluster_of(data), data)) {
         status = EXIT_REFUSED;
     } else {
