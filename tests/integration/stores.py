@@ -57,12 +57,14 @@ class Authority:
         )  # fmt: skip
         return self.folder / f"{name}.crt"
 
-    def issue(self, name: str, hosts: str = "IP:127.0.0.1", usage: str = "") -> Path:
+    def issue(
+        self, name: str, hosts: str = "IP:127.0.0.1", usage: str = "", days: int = 90
+    ) -> Path:
         """Writes NAME.crt, NAME.key and the keystore NAME.jks, whose path is returned."""
         more = ["-addext", f"extendedKeyUsage={usage}"] if usage else []
         self.create(
             name, "-CA", self.pem, "-CAkey", self.folder / f"{self.name}.key",
-            "-addext", f"subjectAltName={hosts}", *more,
+            "-addext", f"subjectAltName={hosts}", "-days", days, *more,
         )  # fmt: skip
         key = openssl(
             "pkcs8", "-topk8", "-nocrypt", "-outform", "DER", "-in", self.folder / f"{name}.key"

@@ -74,7 +74,7 @@ class HelmSuite:
     def fetch(cls, image):
         """Gets what the suite needs besides the image, while the network is still reachable."""
 
-    def issue_certificates(self):
+    def issue_certificates(self, days=90):
         """Fills the Secrets with the names that the chart would request from cert-manager."""
         objects = render(*PRODUCTION)
         for suffix in ("-tls", "-peer-tls"):
@@ -82,7 +82,7 @@ class HelmSuite:
             name = spec["secretName"]
             usages = [u.replace(" auth", "Auth") for u in spec["usages"] if " auth" in u]
             hosts = ",".join("DNS:" + host for host in spec["dnsNames"])
-            self.authority.issue(name, hosts, ",".join(usages))
+            self.authority.issue(name, hosts, ",".join(usages), days)
             files = {"tls.crt": name + ".crt", "tls.key": name + ".key", "ca.crt": "ca.crt"}
             data = {key: (self.node.files / file).read_text() for key, file in files.items()}
             apply("v1", "Secret", name, type="kubernetes.io/tls", stringData=data)

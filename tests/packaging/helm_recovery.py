@@ -21,7 +21,6 @@ from helm_cluster import (
 from helm_rendering import NAMESPACE, PRODUCTION, TEMPLATE, fails, render
 from kubernetes_node import DNS_CACHE_S, SERVICE_SUBNET, SOCKET, kubectl
 from manual import REPOSITORY, blocks
-from stores import openssl
 
 PAGES = (REPOSITORY / "docs/kubernetes.md", REPOSITORY / "docs/kubernetes-recovery.md")
 # Each pair has a name in the manual, and the name on the test's node.
@@ -32,7 +31,7 @@ GROUP = "shop-reader"
 CONNECT_TIMEOUT = "-Xsocket.connection.setup.timeout.ms=10000"
 
 
-class Reader(threading.Thread):
+class GroupReader(threading.Thread):
     """A group member that reads the numbers of a Writer. It exits if a commit fails, and is
     restarted like any application. So it may get a record again, but each must have one offset,
     and the order in which it was written."""
@@ -136,7 +135,7 @@ class Recovery(HelmSuite):
         values = run(["helm", "get", "values", "flotilla", "--output=yaml"])
         self.node.write("values.yaml", values.decode())
         self.load(CONNECT_TIMEOUT)
-        self.reader = Reader()
+        self.reader = GroupReader()
         self.reader.start()
         schema = b'{"type": "record", "name": "Order", "fields": []}'
         kubectl("exec", "-i", "flotilla-0", "--", "flotilla", "schema", "register", "orders-value",
@@ -170,11 +169,7 @@ class Recovery(HelmSuite):
 
             comes_to(lambda: query("cluster", "health", "--until-healthy"), matches, WAIT_S, 2)
 
-        files = self.node.files
-        short = openssl("x509", "-in", files / "flotilla-peer-tls.crt", "-days", 2,
-                        "-CA", self.authority.pem, "-CAkey", files / "ca.key")  # fmt: skip
-        patch = json.dumps({"stringData": {"tls.crt": short.decode()}})
-        kubectl("patch", "secret", "flotilla-peer-tls", "--patch", patch)
+        self.issue_certificates(days=2)
         await_warning(True)
         self.issue_certificates()
         await_warning(False)
