@@ -63,6 +63,8 @@ enum level {
     LEVEL_CHECKPOINT_DELTAS = LEVEL_ROLL_ENTRIES,
     /* The metadata bounds each topic's last use (topic_uses.h). */
     LEVEL_TOPIC_USES = LEVEL_ROLL_ENTRIES,
+    /* The metadata keeps where eras of replica ids ended (replica_eras.h). */
+    LEVEL_REPLICA_ERAS = LEVEL_ROLL_ENTRIES,
     LEVEL_END
 };
 #define LEVEL_OLDEST LEVEL_NONE

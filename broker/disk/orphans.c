@@ -9,7 +9,7 @@
 #include "base/mem.h"
 #include "broker/broker_impl.h"
 #include "broker/shard/shard_loads.h"
-#include "metadata/member/quorum_recovery.h"
+#include "metadata/image/replica_eras.h"
 #include "partition/partition.h"
 #include "metadata/image/topic_history.h"
 #include "partition/storage/removal/removal.h"
@@ -182,7 +182,7 @@ struct numbers {
     replica_id *list; /* sorted */
     bool *held;
     size_t n;
-    replica_id next; /* to be given out */
+    const struct image *image;
 };
 
 static int by_number(const void *a, const void *b)
@@ -243,7 +243,7 @@ static void numbers_look_up(struct numbers *all, const struct image *image)
     }
     all->n = n;
     all->held = mem_zalloc((n + 1) * sizeof *all->held);
-    all->next = image_next_replica(image);
+    all->image = image;
     for (int i = 0; i < n_topics && n > 0; i++) {
         topic_mark(all, topics[i]);
     }
@@ -257,12 +257,16 @@ static void numbers_free(struct numbers *all)
 }
 
 /* Replica ids are never used twice: one of a deleted topic was given out, and
- * no other topic has it. Anything else is not what this metadata deleted. */
-static bool was_deleted(const struct numbers *all, replica_id id)
+ * no other topic has it. Anything else is not what this metadata deleted.
+ * A replica from before a forced recovery is kept while its topic exists,
+ * because it may have records that the recovered partition lacks. */
+static bool was_deleted(const struct numbers *all, replica_id id,
+                        bool topic_exists)
 {
     size_t place = number_place(all, id);
-    return replica_was_given(all->next, id) &&
-           !(place < all->n && all->held[place]);
+    bool given = replica_was_given(image_next_replica(all->image), id) ||
+                 (!topic_exists && image_gave_in_earlier_era(all->image, id));
+    return given && !(place < all->n && all->held[place]);
 }
 
 /* ---- directories --------------------------------------------------------- */
@@ -315,7 +319,7 @@ static void dirs_judge(struct orphans *all, const struct image *image)
     }
     numbers_look_up(&numbers, image);
     for (struct orphan *o = all->list; o != NULL; o = o->next) {
-        o->stray = !was_deleted(&numbers, o->replica);
+        o->stray = !was_deleted(&numbers, o->replica, o->moved);
     }
     numbers_free(&numbers);
 }
@@ -427,7 +431,10 @@ static void groups_begin(struct orphans *all, struct broker_shard *s)
     }
     numbers_look_up(&numbers, s->image);
     for (size_t i = 0; i < all->n_groups; i++) {
-        if (was_deleted(&numbers, all->groups[i].replica)) {
+        const struct left_group *left = &all->groups[i];
+        if (was_deleted(
+                &numbers, left->replica,
+                image_stored_topic(s->image, &left->id.topic) != NULL)) {
             all->groups[kept++] = all->groups[i];
         } else {
             tell_stray(&all->groups[i]);

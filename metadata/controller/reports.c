@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "metadata/image/record.h"
+#include "metadata/image/replica_eras.h"
 #include "metadata/limits.h"
 #include "metadata/metadata_impl.h"
 #include "metadata/image/topic_history.h"

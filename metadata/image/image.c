@@ -111,6 +111,7 @@ void image_clear_lists(struct image *image)
     tier_state_clear(&image->tier);
     image->registry = (struct registry_ownership){0};
     image->uses = (struct topic_uses){0};
+    image->eras = (struct replica_eras){0};
     features_clear(image);
     joined_clear(image);
     requests_clear(image);

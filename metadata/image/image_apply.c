@@ -938,6 +938,9 @@ static void apply_record(const struct applying *a, struct record *r)
         case RECORD_TOPIC_USES:
             apply_uses(image, &r->u.uses);
             break;
+        case RECORD_ERA_END:
+            replica_eras_end(&image->eras, r->u.era_end);
+            break;
         case RECORD_TIER:
             apply_tier(a, r->u.tier);
             break;

@@ -140,6 +140,16 @@ static void dump_registry(const struct image *image, struct dumping *d)
     }
 }
 
+static void dump_eras(const struct image *image, struct dumping *d)
+{
+    for (int i = 0; i < REPLICA_ERAS_KEPT; i++) {
+        if (image->eras.ends[i] != 0) {
+            record_put_era_end(dump_next(d), image->eras.ends[i]);
+            dump_emit(d);
+        }
+    }
+}
+
 static void dump_moves(const struct image *image, struct dumping *d)
 {
     for (int i = 0; i < image->moves.n; i++) {
@@ -209,6 +219,7 @@ void image_dump(const struct image *image,
     dump_tokens(image, &d);
     dump_links(image, &d);
     dump_registry(image, &d);
+    dump_eras(image, &d);
     dump_topics(image, &d);
     dump_uses(image, &d);
     dump_moves(image, &d);

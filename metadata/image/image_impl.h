@@ -7,6 +7,7 @@
 #include "metadata/image/image.h"
 #include "metadata/image/pending_reassignments.h"
 #include "metadata/image/record.h"
+#include "metadata/image/replica_eras.h"
 #include "metadata/tier/tier_state.h"
 
 /* A topic with its hash handles. `topic` is first, so the pointers are
@@ -74,6 +75,7 @@ struct image {
     unsigned level;       /* the version of FEATURE_LEVEL */
     struct levels levels; /* the feature levels that this broker supports */
     uint64_t next_replica;
+    struct replica_eras eras;
     uint64_t next_producer;
     struct image_answer *requests;
     size_t request_bytes;

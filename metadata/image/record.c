@@ -451,6 +451,14 @@ void record_put_producer_ranges(struct buffer *b, struct producer_ranges ranges)
     record_end(b, body);
 }
 
+void record_put_era_end(struct buffer *b, replica_id next)
+{
+    ASSERT(next > 0);
+    size_t body = record_begin(b, RECORD_ERA_END);
+    codec_put_u64(b, next);
+    record_end(b, body);
+}
+
 void record_put_registry(struct buffer *b,
                          const struct registry_ownership *registry)
 {
@@ -854,6 +862,9 @@ static void get_body(struct reader *r, struct record *out)
         case RECORD_TOPIC_USES:
             get_uses(r, &out->u.uses);
             break;
+        case RECORD_ERA_END:
+            out->u.era_end = codec_get_u64(r);
+            break;
         case RECORD_TIER:
             out->u.tier = tier_record_get(r);
             break;
@@ -868,7 +879,8 @@ static void get_body(struct reader *r, struct record *out)
 
 unsigned record_level(enum record_type type)
 {
-    return type >= RECORD_TOPIC_USES    ? LEVEL_TOPIC_USES
+    return type >= RECORD_ERA_END       ? LEVEL_REPLICA_ERAS
+           : type >= RECORD_TOPIC_USES  ? LEVEL_TOPIC_USES
            : type >= RECORD_REGISTRY    ? LEVEL_SCHEMAS
            : type >= RECORD_TIER        ? LEVEL_RECOVERY
            : type >= RECORD_LINK        ? LEVEL_LINKS
@@ -891,7 +903,7 @@ enum err record_next(struct reader *r, struct record *out)
     if (body == NULL) {
         return ERR_CORRUPT;
     }
-    if (type > RECORD_TOPIC_USES) {
+    if (type > RECORD_ERA_END) {
         r->bad = true;
         return ERR_UNSUPPORTED;
     }

@@ -67,6 +67,8 @@
  * 37 REGISTRY      uuid topic (zero: none), uuid lineage; LEVEL_SCHEMAS
  * 38 TOPIC_USES    i64 since, i64 written, u32 count, each uuid topic, i64
  *                  until; LEVEL_TOPIC_USES
+ * 39 ERA_END       u64 first replica id that its era did not issue;
+ *                  LEVEL_REPLICA_ERAS
  *
  * replicas: u8 count, each u64 id and i32 node. partitions: u32 count; each:
  * replicas, i32 leader, i32 epoch. configs: u32 count; each text name, text
@@ -127,7 +129,8 @@ enum record_type {
     RECORD_TOPIC_WITH_HISTORY = 35,
     RECORD_TIER = 36,
     RECORD_REGISTRY = 37,
-    RECORD_TOPIC_USES = 38
+    RECORD_TOPIC_USES = 38,
+    RECORD_ERA_END = 39
 };
 
 struct record_config {
@@ -265,6 +268,7 @@ struct record {
         struct tier_record *tier; /* owned */
         struct registry_ownership registry;
         struct record_uses uses;
+        replica_id era_end;
     } u;
 };
 
@@ -330,6 +334,7 @@ void record_put_producer_ranges(struct buffer *b,
 void record_put_tier(struct buffer *b, const struct tier_record *record);
 void record_put_topic_tiered(struct buffer *b, const struct uuid *id,
                              bool tiered);
+void record_put_era_end(struct buffer *b, replica_id next);
 void record_put_registry(struct buffer *b,
                          const struct registry_ownership *registry);
 void record_put_topic_uses(struct buffer *b, struct topic_uses uses,

@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "metadata/metadata_impl.h"
 #include "metadata/image/record.h"
+#include "metadata/image/replica_eras.h"
 #include "raft/membership/force_recover.h"
 #include "raft/recovery/divergence.h"
 
@@ -96,20 +97,6 @@ static void remove_done(struct env_work *work)
     mem_free(r);
 }
 
-/* Each forced recovery starts a new era: an unused range of 2^ERA_BITS replica
- * ids, which is more than a cluster ever issues. */
-#define ERA_BITS 40
-
-bool replica_was_given(replica_id next, replica_id id)
-{
-    return id != 0 && id < next && id >> ERA_BITS == next >> ERA_BITS;
-}
-
-replica_id replica_next_era(replica_id next)
-{
-    return ((next >> ERA_BITS) + 1) << ERA_BITS;
-}
-
 /* The lost entries may have created the registry's topic, or begun a lineage.
  */
 static void skip_schema_ids(struct metadata *m, struct buffer *records)
@@ -136,6 +123,9 @@ bool quorum_recovery_ids_are_safe(struct metadata *m, struct buffer *records)
         return true;
     }
     record_batch_begin(records);
+    if (image_level(m->image) >= LEVEL_REPLICA_ERAS) {
+        record_put_era_end(records, next);
+    }
     record_put_counters(
         records, m->quorum_recovery.first_id,
         (uint64_t)image_next_producer_id(m->image) + PRODUCERS_LATER);

@@ -34,11 +34,4 @@ void quorum_recovery_step(struct metadata *m);
  * `records` with the batch that advances the counters. */
 bool quorum_recovery_ids_are_safe(struct metadata *m, struct buffer *records);
 
-/* Replica ids are divided into ranges called eras, and each forced recovery
- * starts a new era. `next` is the next id to issue. replica_was_given returns
- * whether `id` was issued in the current era, and replica_next_era returns the
- * first id of the following era. */
-bool replica_was_given(replica_id next, replica_id id);
-replica_id replica_next_era(replica_id next);
-
 #endif

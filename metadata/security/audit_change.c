@@ -329,6 +329,7 @@ static void describe_record(struct telling *t, const struct record *r)
         case RECORD_TOPIC_WITH_HISTORY:
         case RECORD_TIER:
         case RECORD_TOPIC_USES:
+        case RECORD_ERA_END:
         case RECORD_DUMP_BEGIN:
         case RECORD_DUMP_END:
             break; /* not an administrative change */

@@ -8,6 +8,7 @@
 
 #include "base/log/log.h"
 #include "base/mem.h"
+#include "metadata/image/replica_eras.h"
 #include "metadata/limits.h"
 #include "metadata/member/quorum_recovery.h"
 #include "metadata/member/identity.h"
@@ -1308,6 +1309,35 @@ START_TEST(test_lost_majority__its_ids_stay_given)
 }
 END_TEST
 
+/* The survivor remembers which replica ids it had seen, also after a restart.
+ */
+START_TEST(test_lost_majority__own_ids_stay_known)
+{
+    struct asked a = {0};
+    struct broker *b = &brokers[2];
+    three();
+    create(&a, b, "early", 1, 3);
+    ck_assert_int_eq(a.result.error, KAFKA_NONE);
+    sim_run_for(sim, 2 * SIM_S);
+    replica_id next = image_next_replica(metadata_image(b->m));
+    sim_node_crash(b->node, SIM_DROP_ALL);
+    create(&a, &brokers[0], "late", 20, 2);
+    ck_assert_int_eq(a.result.error, KAFKA_NONE);
+    sim_node_crash(brokers[0].node, SIM_DROP_ALL);
+    sim_node_crash(brokers[1].node, SIM_DROP_ALL);
+    sim_node_start(b->node, go_alone, b);
+    for (int i = 0; i < 2; i++) {
+        sim_run_for(sim, SIM_MS);
+        ck_assert(sim_run_while_not(sim, leads_alone, b, 20 * SIM_S));
+        sim_run_for(sim, 10 * SIM_S);
+        ck_assert(image_gave_in_earlier_era(metadata_image(b->m), next - 1));
+        ck_assert(!image_gave_in_earlier_era(metadata_image(b->m), next));
+        sim_node_crash(b->node, SIM_DROP_ALL);
+        start(b);
+    }
+}
+END_TEST
+
 /* Three of five are gone. Of the two that are left, 2 was away when the last
  * topic was made. */
 static void leave_two_copies(void)
@@ -2041,6 +2071,7 @@ int main(void)
     tcase_add_test(c, test_lost_majority__who_knows_less_does_not_go_on);
     tcase_add_test(c, test_lost_majority__who_knows_more_is_refused);
     tcase_add_test(c, test_lost_majority__its_ids_stay_given);
+    tcase_add_test(c, test_lost_majority__own_ids_stay_known);
     tcase_add_test(c, test_lost_majority__replicas_of_before);
     tcase_add_test(c, test_wiped_directory__is_not_heard);
     tcase_add_test(c, test_wiped_directory__outlasts_who_has_forgotten_it);
