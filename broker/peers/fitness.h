@@ -7,8 +7,11 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Why a broker is unfit to lead, least severe first. The two causes that
- * fitness_waits.h finds rank low, so that a more specific one explains them. */
+#include "raft/host/demotion.h"
+
+/* Why a broker is unfit to lead, in the order of precedence: a later cause
+ * explains an earlier one. That is why the two causes that fitness_waits.h
+ * finds rank low. */
 enum fitness_cause {
     FITNESS_OK,
     FITNESS_CLOCK,          /* a majority disagrees with its clock */
@@ -16,32 +19,19 @@ enum fitness_cause {
     FITNESS_DIRECTORY_SLOW, /* requests wait for one data directory */
     FITNESS_REQUESTS_SLOW,  /* requests wait far longer than on its peers */
     FITNESS_DISK_SLOW,      /* WAL writes are far slower than on its peers */
-    FITNESS_PACKET_LOSS,    /* packet loss on the links to most peers */
     FITNESS_LINK_DOWN,      /* cannot reach a broker that others reach */
+    FITNESS_PACKET_LOSS,    /* packet loss on the links to most peers */
     FITNESS_ISOLATED,       /* cannot reach a majority of the brokers */
     FITNESS_DISK_STALLED,   /* a WAL write does not complete */
     FITNESS_CAUSES
-};
-
-/* What a demotion does, mildest first. From EFFECT_TRANSFER on, each effect
- * includes the earlier ones. */
-enum fitness_effect {
-    EFFECT_NONE,
-    EFFECT_DIRECTORY,      /* the leaders in its slow directories move */
-    EFFECT_TRANSFER,       /* it transfers all its leaderships */
-    EFFECT_SPARE,          /* leaders do not slow down for it */
-    EFFECT_DEGRADE,        /* it leads only after the other demoted brokers */
-    EFFECT_STALE,          /* clients get metadata and records elsewhere */
-    EFFECT_OUT_OF_SERVICE, /* metadata changes do not wait for it */
-    EFFECT_STEP_DOWN,      /* its leaders step down without a transfer */
 };
 
 /* The verdict on one broker. All zero if the broker is fit, or is simply
  * down. */
 struct fitness {
     enum fitness_cause cause;
-    enum fitness_effect effect; /* if it is demoted */
-    bool recovering; /* the fault has ended, but the back-off has not */
+    enum demotion effect; /* if it is demoted */
+    bool recovering;      /* the fault has ended, but the back-off has not */
     /* The broker leads only partitions that no other broker can lead. An unfit
      * broker is not demoted if demotion is disabled, or if the maximum (a
      * minority of the brokers) is already demoted. */

@@ -215,20 +215,6 @@ void fitness_lost_leader(struct broker_shard *s, node_id node)
     env_post(s->broker->env, &loss->post);
 }
 
-static enum demotion demotion_of(struct fitness f)
-{
-    if (!f.demoted || f.effect < EFFECT_TRANSFER) {
-        return f.partly_connected ? DEMOTION_CONTROLLER : DEMOTION_NONE;
-    }
-    if (f.effect < EFFECT_STEP_DOWN) {
-        return f.effect == EFFECT_TRANSFER ? DEMOTION_SUSPECT
-               : f.effect == EFFECT_SPARE  ? DEMOTION_SPARED
-                                           : DEMOTION_DEGRADED;
-    }
-    return f.cause == FITNESS_ISOLATED || f.partly_connected ? DEMOTION_ISOLATED
-                                                             : DEMOTION_STALLED;
-}
-
 void fitness_apply(struct broker_shard *s)
 {
     const struct image_broker *const *brokers = NULL;
@@ -236,10 +222,16 @@ void fitness_apply(struct broker_shard *s)
     int n = image_brokers(s->image, &brokers), n_demoted = 0;
     for (int i = 0; i < n && i < LIMIT_BROKERS; i++) {
         node_id node = brokers[i]->node;
-        enum demotion how =
-            demotion_of(peer_status_fitness(s->peer_status, node));
-        if (how != DEMOTION_NONE) {
-            demoted[n_demoted++] = (struct demoted_broker){node, how};
+        struct fitness f = peer_status_fitness(s->peer_status, node);
+        if (f.demoted && f.effect >= DEMOTION_TRANSFER) {
+            bool is_cut_off =
+                f.effect == DEMOTION_STEP_DOWN &&
+                (f.cause == FITNESS_ISOLATED || f.partly_connected);
+            demoted[n_demoted++] =
+                (struct demoted_broker){node, f.effect, is_cut_off};
+        } else if (f.partly_connected) {
+            demoted[n_demoted++] =
+                (struct demoted_broker){node, DEMOTION_CONTROLLER, false};
         }
     }
     raft_host_demote(s->host, demoted, n_demoted);

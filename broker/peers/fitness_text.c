@@ -42,7 +42,7 @@ void fitness_describe(struct fitness f, char *out, size_t size)
              f.recovering ? "the fault has ended recently" : cause,
              !f.demoted ? "it is not demoted, and keeps its leaderships"
              : !fitness_is_faulty(f) ? "leadership returns after a backoff"
-             : f.effect == EFFECT_DIRECTORY
+             : f.effect == DEMOTION_DIRECTORY
                  ? "other brokers lead the partitions there, where they can"
                  : "other brokers lead where they can");
 }

@@ -445,7 +445,7 @@ struct fitness peer_status_fitness(const struct peer_status_view *view,
 bool peer_status_is_stale(const struct peer_status_view *view, node_id node)
 {
     struct fitness f = peer_status_fitness(view, node);
-    return f.demoted && (f.out_of_service || f.effect >= EFFECT_STALE);
+    return f.demoted && (f.out_of_service || f.effect >= DEMOTION_STALE);
 }
 
 bool peer_status_serves_as_follower(const struct peer_status_view *view,

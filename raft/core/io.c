@@ -237,7 +237,7 @@ static void send_append(struct group *g, struct group_peer *peer,
     int n = 1;
     size_t size;
     /* A connection that does not drain must not pin the log buffer. */
-    bool pins = group_demotion(g, peer->node) < DEMOTION_SUSPECT;
+    bool pins = group_demotion(g, peer->node) < DEMOTION_TRANSFER;
 
     ASSERT(m->n_entries <= LIMIT_RAFT_APPEND_ENTRIES);
     ASSERT(m->commit <= g->raft.commit_index);

@@ -112,7 +112,7 @@ static bool may_take_over(const struct group *g, const struct group_peer *to)
            to->heard_ms != 0 && group_now(g) - to->heard_ms < GROUP_ALIVE_MS &&
            to->match + lag >= group_last(g) &&
            !raft_host_is_down(g->host, to->node) &&
-           group_demotion(g, to->node) < DEMOTION_ISOLATED;
+           group_demotion(g, to->node) < DEMOTION_STEP_DOWN;
 }
 
 /* The replica that should lead instead, or NULL. On a drained broker, any
@@ -191,7 +191,7 @@ void leader_transfer_tick(struct group *g)
 {
     /* A leader that cannot commit starts no transfer. It still leads only
      * because a successor would need its vote. */
-    if (group_demotion(g, g->host->options.node) < DEMOTION_ISOLATED)
+    if (group_demotion(g, g->host->options.node) < DEMOTION_STEP_DOWN)
         preferred_tick(g);
     transfer_tick(g);
 }

@@ -117,16 +117,25 @@ bool raft_host_has_demoted(const struct raft_host *host)
     return host->brokers.n_demoted > 0;
 }
 
-static enum demotion broker_demotion(const struct group *g, node_id node)
+static const struct demoted_broker *find_demoted(const struct group *g,
+                                                 node_id node)
 {
     const struct broker_status *s = &g->host->brokers;
 
     for (int i = 0; i < s->n_demoted; i++)
-        if (s->demoted[i].node == node &&
-            (s->demoted[i].how != DEMOTION_CONTROLLER ||
-             partition_id_equal(&g->creation.id, &GROUP_METADATA)))
-            return s->demoted[i].how;
-    return DEMOTION_NONE;
+        if (s->demoted[i].node == node)
+            return &s->demoted[i];
+    return NULL;
+}
+
+static enum demotion broker_demotion(const struct group *g, node_id node)
+{
+    const struct demoted_broker *d = find_demoted(g, node);
+
+    if (d == NULL || (d->how == DEMOTION_CONTROLLER &&
+                      !partition_id_equal(&g->creation.id, &GROUP_METADATA)))
+        return DEMOTION_NONE;
+    return d->how;
 }
 
 bool group_disk_is_demoted(const struct group *g)
@@ -164,9 +173,9 @@ unsigned group_leader_penalty(const struct group *g, node_id node)
 {
     enum demotion how = group_demotion(g, node);
 
-    if (how >= DEMOTION_ISOLATED)
-        return 2 * DEMOTION_ISOLATED;
-    return how + (group_is_relieved(g, node) ? DEMOTION_ISOLATED : 0u);
+    if (how >= DEMOTION_STEP_DOWN)
+        return 2 * DEMOTION_STEP_DOWN;
+    return how + (group_is_relieved(g, node) ? DEMOTION_STEP_DOWN : 0u);
 }
 
 /* Whether `node` is demoted to `least` or worse, while a majority of the voters
@@ -177,7 +186,8 @@ static bool is_outnumbered(const struct group *g, node_id node,
     enum demotion how = group_demotion(g, node);
     /* An isolated broker sees all others as down, so it ignores their
      * status. */
-    bool blind = how == DEMOTION_ISOLATED && node == g->host->options.node;
+    bool blind = how == DEMOTION_STEP_DOWN && node == g->host->options.node &&
+                 find_demoted(g, node)->is_cut_off;
     int voters = 0, able = 0;
 
     if (how < least)
@@ -202,7 +212,7 @@ bool group_can_spare(const struct group *g, node_id node)
 
 bool group_should_depose(const struct group *g, node_id node)
 {
-    return is_outnumbered(g, node, DEMOTION_ISOLATED);
+    return is_outnumbered(g, node, DEMOTION_STEP_DOWN);
 }
 
 /* Whether a replica on another broker is demoted. Without a leader, this
@@ -239,13 +249,26 @@ static void demotions_changed(struct group *g)
     }
 }
 
+static bool has_same_demoted(const struct broker_status *s,
+                             const struct demoted_broker *brokers, int n)
+{
+    if (n != s->n_demoted)
+        return false;
+    for (int i = 0; i < n; i++)
+        if (brokers[i].node != s->demoted[i].node ||
+            brokers[i].how != s->demoted[i].how ||
+            brokers[i].is_cut_off != s->demoted[i].is_cut_off)
+            return false;
+    return true;
+}
+
 void raft_host_demote(struct raft_host *host,
                       const struct demoted_broker *brokers, int n)
 {
     struct broker_status *s = &host->brokers;
     size_t size = (size_t)n * sizeof *brokers;
 
-    if (n == s->n_demoted && (n == 0 || memcmp(brokers, s->demoted, size) == 0))
+    if (has_same_demoted(s, brokers, n))
         return;
     mem_free(s->demoted);
     s->demoted = n == 0 ? NULL : mem_alloc(size);

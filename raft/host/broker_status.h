@@ -8,22 +8,12 @@
 #define RAFT_HOST_BROKER_STATUS_H
 
 #include "raft/group.h"
-
-enum demotion {
-    DEMOTION_NONE,
-    DEMOTION_CONTROLLER, /* the broker gives up only metadata leadership */
-    DEMOTION_SUSPECT,    /* the broker transfers all its leaderships */
-    DEMOTION_SPARED,     /* also, leaders do not slow down for the broker */
-    DEMOTION_DEGRADED,   /* also, its fault lasts, so others lead first */
-    /* A broker in the following states cannot commit, so its leaders step down
-     * without a transfer. */
-    DEMOTION_ISOLATED, /* the broker sees peers as down that may be up */
-    DEMOTION_STALLED,
-};
+#include "raft/host/demotion.h"
 
 struct demoted_broker {
     node_id node;
     enum demotion how;
+    bool is_cut_off; /* it steps down, and sees running peers as down */
 };
 
 /* Whether the partition's replica on `node` is stored on a full disk. */

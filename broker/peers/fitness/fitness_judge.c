@@ -80,19 +80,24 @@ void fitness_measure(const struct fitness_cluster *c,
 }
 
 /* ---- finding faults ------------------------------------------------------ */
+/* Only the broker itself can find these causes. */
+static bool is_self_reported(enum fitness_cause cause)
+{
+    return cause == FITNESS_CLOCK || cause == FITNESS_DIRECTORY_SLOW ||
+           cause == FITNESS_REQUESTS_SLOW;
+}
+
 static enum fitness_cause find_fault(const struct fitness_cluster *c,
                                      const struct fitness_measures *all, int x)
 {
-    /* The causes that any broker can find, the more specific ones first. */
-    static const enum fitness_cause causes[] = {
-        FITNESS_DISK_STALLED, FITNESS_ISOLATED,  FITNESS_PACKET_LOSS,
-        FITNESS_LINK_DOWN,    FITNESS_DISK_SLOW, FITNESS_UNSTABLE};
     struct fitness_subject s = {&all[x], all, fitness_peers_of(c, x)};
     const struct fitness_entry *e = fitness_entry_of(c, c->self, x);
     enum fitness_cause known = e->recovering ? FITNESS_OK : e->cause;
-    for (size_t i = 0; i < sizeof causes / sizeof *causes; i++) {
-        if (fitness_rule_holds(causes[i], causes[i] == known, &s)) {
-            return causes[i];
+    for (enum fitness_cause cause = FITNESS_CAUSES - 1; cause > FITNESS_OK;
+         cause--) {
+        if (!is_self_reported(cause) &&
+            fitness_rule_holds(cause, cause == known, &s)) {
+            return cause;
         }
     }
     return FITNESS_OK;
@@ -140,7 +145,7 @@ void fitness_backoff_step(struct fitness_backoff *b, enum fitness_cause found,
     if (found != FITNESS_LINK_DOWN || b->link_down_ms == 0) {
         b->link_down_ms = found == FITNESS_LINK_DOWN ? now_ms : 0;
     }
-    if (found == FITNESS_LINK_DOWN && b->cause < FITNESS_PACKET_LOSS &&
+    if (found == FITNESS_LINK_DOWN && b->cause < FITNESS_LINK_DOWN &&
         now_ms - b->link_down_ms < LINK_DOWN_DELAY_MS) {
         found = FITNESS_OK;
     }
@@ -171,10 +176,10 @@ static int severity(enum fitness_cause cause, bool recovering)
 static void add_finding(struct fitness *f, enum fitness_cause cause,
                         bool recovering)
 {
-    enum fitness_effect effect = fitness_rule_effect(cause);
+    enum demotion effect = fitness_rule_effect(cause);
     /* The fault may only seem to have ended, for example after a restart. */
-    if (recovering && effect > EFFECT_SPARE) {
-        effect = EFFECT_SPARE;
+    if (recovering && effect > DEMOTION_SPARED) {
+        effect = DEMOTION_SPARED;
     }
     f->effect = effect > f->effect ? effect : f->effect;
     if (severity(cause, recovering) > severity(f->cause, f->recovering)) {
@@ -209,7 +214,7 @@ static struct fitness merge_findings(const struct fitness_cluster *c, int x)
 static int rank_of(struct fitness f)
 {
     return severity(f.cause, f.recovering) +
-           (f.effect == EFFECT_STEP_DOWN ? 2 * FITNESS_CAUSES : 0);
+           (f.effect == DEMOTION_STEP_DOWN ? 2 * FITNESS_CAUSES : 0);
 }
 
 /* Whether broker x is in the least fit minority of all nodes, and also of the
@@ -249,7 +254,7 @@ void fitness_decide(const struct fitness_cluster *c, bool may_demote,
         struct fitness *f = &out[x];
         f->demoted = may_demote && f->cause != FITNESS_OK &&
                      is_in_worst_minority(c, out, x);
-        f->out_of_service = f->demoted && f->effect >= EFFECT_OUT_OF_SERVICE;
+        f->out_of_service = f->demoted && f->effect >= DEMOTION_OUT_OF_SERVICE;
         n_demoted += f->demoted;
         /* Ignore a lossy broker's broken links, which keep changing, so that
          * they do not move the controller. */

@@ -44,37 +44,37 @@ static const struct load directory_load[] = {{MEASURE_DIRECTORY_KIB, 8192, 0, fa
  * requests, so background work prolongs its fault. */
 static const struct rule {
     const char *name;
-    enum fitness_effect effect;
+    enum demotion effect;
     struct condition conditions[CONDITIONS_MAX];
 } rules[FITNESS_CAUSES] = {
-    [FITNESS_OK] = {"ok", EFFECT_NONE, {{0}}},
-    [FITNESS_CLOCK] = {"clock", EFFECT_TRANSFER, {
+    [FITNESS_OK] = {"ok", DEMOTION_NONE, {{0}}},
+    [FITNESS_CLOCK] = {"clock", DEMOTION_TRANSFER, {
         {MEASURE_WRONG_CLOCK,        1,            MEASURE_NONE,           NULL,           false}}},
     /* A single witness's own network may be at fault. */
-    [FITNESS_UNSTABLE] = {"unstable", EFFECT_SPARE, {
+    [FITNESS_UNSTABLE] = {"unstable", DEMOTION_SPARED, {
         {MEASURE_WITNESSES,          2,            MEASURE_NONE,           NULL,           false}}},
-    [FITNESS_DIRECTORY_SLOW] = {"directory-slow", EFFECT_DIRECTORY, {
+    [FITNESS_DIRECTORY_SLOW] = {"directory-slow", DEMOTION_DIRECTORY, {
         {MEASURE_WAIT_MS,            SLOW_WAIT_MS, MEASURE_PEAK_MS,        directory_load, false},
         {MEASURE_STUCK_MS,           STUCK_MS,     MEASURE_PEAK_MS,        NULL,           false},
         {MEASURE_RECENT_MS,          SLOW_WAIT_MS, MEASURE_PEAK_MS,        NULL,           true}}},
     /* The peers' disks can explain almost any wait, but not a slow link. */
-    [FITNESS_REQUESTS_SLOW] = {"requests-slow", EFFECT_STEP_DOWN, {
+    [FITNESS_REQUESTS_SLOW] = {"requests-slow", DEMOTION_STEP_DOWN, {
         {MEASURE_WAIT_MS,            SLOW_WAIT_MS, MEASURE_PEAK_MS,        any_load,       false},
         {MEASURE_LINK_WAIT_MS,       SLOW_WAIT_MS, MEASURE_BROKER_PEAK_MS, link_load,      false},
         {MEASURE_WAL_BEST_MS,        SLOW_WAIT_MS, MEASURE_WAL_TYPICAL_MS, disk_load,      false},
         {MEASURE_STUCK_MS,           STUCK_MS,     MEASURE_PEAK_MS,        NULL,           false},
         {MEASURE_RECENT_MS,          SLOW_WAIT_MS, MEASURE_PEAK_MS,        NULL,           true},
         {MEASURE_RECENT_LINK_MS,     SLOW_WAIT_MS, MEASURE_BROKER_PEAK_MS, NULL,           true}}},
-    [FITNESS_DISK_SLOW] = {"disk-slow", EFFECT_STALE, {
+    [FITNESS_DISK_SLOW] = {"disk-slow", DEMOTION_STALE, {
         {MEASURE_WAL_BEST_MS,        50,           MEASURE_WAL_TYPICAL_MS, disk_load,      false}}},
-    [FITNESS_PACKET_LOSS] = {"packet-loss", EFFECT_OUT_OF_SERVICE, {
+    [FITNESS_LINK_DOWN] = {"link-down", DEMOTION_DEGRADED, {
+        {MEASURE_BLAMED,             1,            MEASURE_NONE,           NULL,           false}}},
+    [FITNESS_PACKET_LOSS] = {"packet-loss", DEMOTION_OUT_OF_SERVICE, {
         {MEASURE_LOSS,               6,            MEASURE_LEAST_LOSS,     NULL,           false},
         {MEASURE_BLAMED_LOSS,        FITNESS_SOME_LOSS, MEASURE_NONE,      NULL,           false}}},
-    [FITNESS_LINK_DOWN] = {"link-down", EFFECT_DEGRADE, {
-        {MEASURE_BLAMED,             1,            MEASURE_NONE,           NULL,           false}}},
-    [FITNESS_ISOLATED] = {"isolated", EFFECT_STEP_DOWN, {
+    [FITNESS_ISOLATED] = {"isolated", DEMOTION_STEP_DOWN, {
         {MEASURE_UNREACHED_MAJORITY, 1,            MEASURE_NONE,           NULL,           false}}},
-    [FITNESS_DISK_STALLED] = {"disk-stalled", EFFECT_STEP_DOWN, {
+    [FITNESS_DISK_STALLED] = {"disk-stalled", DEMOTION_STEP_DOWN, {
         {MEASURE_WAL_PENDING_MS,     2000,         MEASURE_WAL_PEAK_MS,    NULL,           false},
         {MEASURE_WAL_PEAK_MS,        SLOW_WAIT_MS, MEASURE_WAL_PEAK_MS,    NULL,           true}}},
 };
@@ -91,7 +91,7 @@ const char *fitness_cause_name(enum fitness_cause cause)
     return rule_of(cause)->name;
 }
 
-enum fitness_effect fitness_rule_effect(enum fitness_cause cause)
+enum demotion fitness_rule_effect(enum fitness_cause cause)
 {
     return rule_of(cause)->effect;
 }

@@ -70,7 +70,7 @@ struct fitness_subject {
  * tick. */
 bool fitness_rule_holds(enum fitness_cause cause, bool known,
                         const struct fitness_subject *s);
-enum fitness_effect fitness_rule_effect(enum fitness_cause cause);
+enum demotion fitness_rule_effect(enum fitness_cause cause);
 /* Whether load can look like this fault. */
 bool fitness_rule_depends_on_load(enum fitness_cause cause);
 

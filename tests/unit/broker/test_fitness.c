@@ -66,8 +66,8 @@ static const char *judge(int self)
     fitness_decide(&c, true, verdicts);
     memset(letters, 0, sizeof letters);
     for (int i = 0; i < c.n; i++) {
-        letters[i] = (verdicts[i].demoted ? "!CUYRDPLIS"
-                                          : ".cuyrdplis")[verdicts[i].cause];
+        letters[i] = (verdicts[i].demoted ? "!CUYRDLPIS"
+                                          : ".cuyrdlpis")[verdicts[i].cause];
     }
     return letters;
 }
@@ -188,7 +188,7 @@ START_TEST(test_fitness__links_to_lossy_brokers_are_blamed_on_them)
         reports[3].entries[lossy].cause = FITNESS_PACKET_LOSS;
         cut(lossy, 4, QUALITY_STUCK);
     }
-    ck_assert_str_eq(judge(2), "LL...");
+    ck_assert_str_eq(judge(2), "PP...");
 }
 END_TEST
 
@@ -612,7 +612,7 @@ START_TEST(test_fitness__a_slow_directory_cancels_no_other_demotion)
 {
     begin_waits();
     wait_for(&input.requests.directories[1].ms, 60000, 3);
-    ck_assert_int_eq(verdicts[0].effect, EFFECT_DIRECTORY);
+    ck_assert_int_eq(verdicts[0].effect, DEMOTION_DIRECTORY);
     if (_i == 0) {
         cluster.brokers[0].has_wrong_clock = true;
     } else {
@@ -621,7 +621,7 @@ START_TEST(test_fitness__a_slow_directory_cancels_no_other_demotion)
         reports[2].entries[0].recovering = _i == 2;
     }
     ck_assert_str_eq(judge(1), "Y..");
-    ck_assert(verdicts[0].effect >= EFFECT_TRANSFER &&
+    ck_assert(verdicts[0].effect >= DEMOTION_TRANSFER &&
               verdicts[0].directories == 2);
 }
 END_TEST

@@ -446,7 +446,7 @@ START_TEST(test_waiting__new_partitions_do_not_wait_for_a_slow_directory)
     sim_run_for(sim, SIM_S);
     struct fitness verdict =
         peer_status_fitness(broker_shard(units[0].broker, 0)->peer_status, 1);
-    ck_assert(verdict.demoted && verdict.effect == EFFECT_DIRECTORY);
+    ck_assert(verdict.demoted && verdict.effect == DEMOTION_DIRECTORY);
 
     began = sim_now_ns(sim);
     create_topic("u", BROKERS);
