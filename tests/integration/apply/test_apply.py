@@ -257,19 +257,21 @@ def test_pruning_keeps_to_its_scope_and_prompts(start_cluster, tmp_path):
         assert [change["name"] for change in result["changes"]] == deleted
 
 
-def test_a_topic_that_can_be_undeleted_is_recreated_only_if_confirmed(start_cluster):
+def test_a_topic_that_can_be_undeleted_can_be_protected_from_recreation(start_cluster):
     cluster, text = start_cluster(1, "topic.delete.grace.ms=3600000"), "topics: [{name: a}]"
     apply(cluster, text)
     cluster.call("topic delete a --yes")
     apply(cluster, "topics: [{name: b}]")
-    for options in "", "--confirm roles,acls":
+    for options in "--protect-deleted", "--protect-deleted --confirm roles,acls":
         assert "flotilla topic undelete a" in apply(cluster, text, options, status=4)
     cluster.call("topic undelete a")
     assert "No changes" in apply(cluster, text)
     cluster.call("topic delete a --yes")
-    assert "Applied 1" in apply(cluster, text, "--confirm topics")
+    assert "Applied 1" in apply(cluster, text, "--protect-deleted --confirm topics")
+    cluster.call("topic delete a --yes")
+    assert "Applied 1" in apply(cluster, text)
     cluster.call("topic delete b --now --yes")
-    assert "Applied 1" in apply(cluster, "topics: [{name: b}]")
+    assert "Applied 1" in apply(cluster, "topics: [{name: b}]", "--protect-deleted")
     assert "Cannot confirm" in apply(cluster, text, "--confirm settings", status=2)
 
 

@@ -27,6 +27,7 @@ const struct cli_option apply_options[] = {
     {"prefix", 0, "PREFIX", "prune only names that begin with this"},
     {"all", 0, NULL, "prune in the whole cluster"},
     {"exact-roles", 0, NULL, "fail if a listed role keeps other members"},
+    {"protect-deleted", 0, NULL, "confirm before recreating a deleted topic"},
     {"confirm", 0, "KIND[,...]", "like --yes, but only for these sections"},
     {"password-dir", 0, "DIR", "read missing passwords from DIR/USER"},
     {"skip-passwords", 0, NULL, "do not read, compare or set passwords"},

@@ -136,6 +136,8 @@ void diff_preview(const struct cli *cli, struct diff *d)
     }
     arena_move(&d->arena, &preview.arena);
     risks_free(&preview);
-    client_restart_timeout();
-    preview_creations(cli, d);
+    if (cli_has(cli, "protect-deleted")) {
+        client_restart_timeout();
+        preview_creations(cli, d);
+    }
 }
