@@ -65,6 +65,11 @@ def check_recovered(cluster: Members) -> None:
 def test_one_lost_disk(cluster: Members) -> None:
     lose_disks(cluster, 1)
     comes_to(lambda: next_commands(cluster, 1), lambda steps: steps != [["cluster force-recover"]])
+    cluster.end(1, signal.SIGTERM)
+    config = cluster.path(1, "server.properties")
+    done = capture([cluster.binary, "cluster", "force-recover", "--yes", "--config", config])
+    assert done.returncode == 4 and "no metadata to recover" in str(done.stderr), done
+    cluster.restart(1)
     follow(cluster, ["node replace-disk 1"], 1)
     check_recovered(cluster)
 

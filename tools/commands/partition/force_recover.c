@@ -326,6 +326,16 @@ static const char *cluster_of(const char *data)
     return id;
 }
 
+/* A marker there would stay until a later start, and force a recovery then. */
+static bool waits_to_join(const char *data)
+{
+    struct identity identity;
+    char why[256];
+    return identity_look(loop_env(), data, IDENTITY_ANY_NODE, &identity, why,
+                         sizeof why) == ERR_OK &&
+           uuid_is_zero(&identity.cluster);
+}
+
 static bool is_running(const struct cli *cli, const char *data)
 {
     char running[LIMIT_PATH];
@@ -426,6 +436,12 @@ int cluster_recover_run(struct cli *cli)
                           "Cannot read meta.properties in the data directory "
                           "%s: %s. Check --config or -D log.dirs.",
                           data, strerror(errno));
+    } else if (waits_to_join(data)) {
+        status = cli_fail(cli, EXIT_REFUSED,
+                          "The data directory %s is empty, so it has no "
+                          "metadata to recover. Run the command on a broker "
+                          "that still has its disk.",
+                          data);
     } else if (cli_has(cli, "dry-run")) {
         print_metadata_recovery(cli, data, false, false);
     } else if (!cli_confirmed(
