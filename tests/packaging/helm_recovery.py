@@ -196,6 +196,9 @@ class Recovery(HelmSuite):
         before = pod_ids()
         self.follow("Restarting all brokers")
         expect(before == pod_ids(), "a broker was restarted")
+        others = ",".join(f"{SERVICE_PREFIX}{n}" for n in (30, 31, 32))
+        upgrade = ["helm", "upgrade", "flotilla", str(REPOSITORY / "deploy/helm/flotilla")]
+        fails([*upgrade, "--reuse-values", f"--set=brokerAddresses={{{others}}}"], "cannot change")
         addresses = [f"{SERVICE_PREFIX}{n}" for n in (20, 21, 22)]
         wanted = [addresses, *([address] for address in addresses)]
         names = ("", "flotilla-0.", "flotilla-1.", "flotilla-2.")

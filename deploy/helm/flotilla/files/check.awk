@@ -88,7 +88,7 @@ END {
     for (cause in count) {
         if (cause == "two")
             print "A restart would stop " affected(cause) ", because two replicas tolerate no failure.",
-                "Run 'flotilla-admin partition move TOPIC --factor 3' first."
+                "Run 'flotilla-admin partition move TOPIC --factor 3' first, and set it in topics too."
         else if (cause != "one")
             print "Broker " cause " is down or out of sync, so restarting another broker would stop",
                 affected(cause) ". Repair it first: 'flotilla-admin cluster health' shows how."

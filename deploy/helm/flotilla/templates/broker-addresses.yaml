@@ -9,6 +9,10 @@ stay the same, so this needs no restart and no new certificate.
 {{- end }}
 {{- $name := include "flotilla.name" $ }}
 {{- range $i, $address := . }}
+{{- $current := dig "spec" "clusterIP" $address (lookup "v1" "Service" $.Release.Namespace (print $name "-" $i)) }}
+{{- if ne $current $address }}
+  {{- fail (printf "brokerAddresses cannot change %s to %s. First upgrade with an empty list." $current $address) }}
+{{- end }}
 ---
 apiVersion: v1
 kind: Service

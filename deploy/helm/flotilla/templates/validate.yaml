@@ -15,7 +15,7 @@
 {{- if and (not .auth.enabled) (or .acls .roles .auth.adminSecretName) }}
   {{- fail "acls, roles and auth.adminSecretName have no effect without auth.enabled." }}
 {{- end }}
-{{- if and (.apply).prune (regexMatch `^0\.[0-6]\.` .image.tag) }}
+{{- if and (.apply).prune (regexMatch `^0\.[0-6]\.` (.image.tag | default "")) }}
   {{- fail "apply.prune needs an image of 0.7.0 or later. An earlier one would delete nothing." }}
 {{- end }}
 {{- range .users }}
