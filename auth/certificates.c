@@ -62,6 +62,8 @@ struct certificates {
     bool switching;
     void (*tried)(void *arg); /* the callback of certificates_await */
     void *tried_arg;
+    void (*changed)(void *arg); /* may be NULL */
+    void *changed_arg;
     struct env *env; /* NULL until polling starts */
     struct env_timer timer;
     struct env_work work;
@@ -394,22 +396,29 @@ static void poll_done(struct env_work *work)
         env_defer(all->env, &all->finish);
         return;
     }
+    bool changed = false;
     for (int i = 0; i < all->n; i++) {
         struct certificate *c = &all->list[i];
+        bool was_rejected = c->refused && c->told;
         if (c->fresh != NULL) {
             check_validity_period(c, now_ms);
         }
         if (c->fresh != NULL) {
             install_context(c);
+            changed = true;
         }
         if (c->read.status != ERR_OK) {
             report_rejection(c, all->asked);
         } else {
             c->refused = false;
         }
+        changed |= was_rejected != (c->refused && c->told);
         warn_of_expiry(c, now_ms);
     }
     publish_peer_context(all);
+    if (changed && all->changed != NULL) {
+        all->changed(all->changed_arg);
+    }
     all->asked = all->again;
     if (all->again) {
         poll_begin(all);
@@ -460,6 +469,13 @@ static void finish(struct env_deferred *d)
 {
     struct certificates *all = d->arg;
     all->closed(all->closed_arg); /* may free `all` */
+}
+
+void certificates_on_change(struct certificates *all,
+                            void (*changed)(void *arg), void *arg)
+{
+    all->changed = changed;
+    all->changed_arg = arg;
 }
 
 void certificates_begin(struct certificates *all, struct env *env)

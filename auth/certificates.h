@@ -25,6 +25,10 @@ void certificates_close(struct certificates *all, void (*closed)(void *arg),
                         void *arg);
 /* Reloads the certificates now. */
 void certificates_reload(struct certificates *all);
+/* Calls `changed` whenever a poll has loaded a new certificate, or has begun or
+ * ceased to reject one. Replaces the previous callback. */
+void certificates_on_change(struct certificates *all,
+                            void (*changed)(void *arg), void *arg);
 
 /* Switches to the keystores and truststores named in `config`, and takes
  * ownership of `config`. The listeners must be unchanged. NULL restores the

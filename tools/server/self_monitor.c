@@ -5,11 +5,13 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "auth/certificates.h"
 #include "base/env/env_clock.h"
 #include "base/env/env_thread.h"
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "broker/shard/shard.h"
+#include "net/front.h"
 #include "net/store_settings.h"
 #include "tools/server/certificate_survey.h"
 #include "tools/server/restart_check.h"
@@ -120,6 +122,11 @@ static void check_done(struct env_work *work)
     }
 }
 
+static void on_certificate_change(void *arg)
+{
+    self_monitor_check(arg);
+}
+
 static void begin_check(struct env_timer *timer)
 {
     struct self_monitor *m = timer->arg;
@@ -129,6 +136,8 @@ static void begin_check(struct env_timer *timer)
         return;
     }
     const struct broker_shard *shard = broker_shard(m->broker, 0);
+    certificates_on_change(front_certificates(m->broker), on_certificate_change,
+                           m);
     m->again = false;
     m->restart.dynamic = m->dynamic = store_settings_apply(shard, NULL, 0);
     m->restart.has_peers = image_brokers(shard->image, &brokers) > 1;
