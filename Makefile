@@ -53,7 +53,8 @@ SYSROOT :=
 # $(call sources,FOLDERS): their C files, including those in subfolders.
 sources = $(sort $(foreach d,$(1),$(wildcard $(d)/*.c $(d)/*/*.c $(d)/*/*/*.c \
   $(d)/*/*/*/*.c)))
-LIB_DIRS := base config auth raft partition metadata coordinator broker link net registry http admin
+LIB_DIRS := base config auth raft partition metadata coordinator broker client link net registry \
+  http monitoring
 LIB_SRC := $(call sources,$(LIB_DIRS))
 LIB_OBJ := $(LIB_SRC:%.c=$(B)/%.o)
 TOOL_OBJ := $(patsubst %.c,$(B)/%.o,$(filter-out tools/portable/%,$(call sources,tools)))

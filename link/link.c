@@ -5,7 +5,7 @@
 void link_shard_open(struct broker_shard *s)
 {
     s->links = mem_zalloc(sizeof *s->links);
-    s->links->pool = source_pool_new(s->env);
+    s->links->pool = kafka_pool_new(s->env);
     s->links->fetcher = fetcher_new(s, s->links->pool);
 }
 
@@ -28,13 +28,13 @@ void link_shard_close(struct broker_shard *s, void (*closed)(void *arg),
                       void *arg)
 {
     stop_fetching(s->links);
-    source_pool_close(s->links->pool, closed, arg);
+    kafka_pool_close(s->links->pool, closed, arg);
 }
 
 void link_shard_free(struct broker_shard *s)
 {
     stop_fetching(s->links);
-    source_pool_free(s->links->pool);
+    kafka_pool_free(s->links->pool);
     mem_free(s->links);
     s->links = NULL;
 }

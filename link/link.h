@@ -6,7 +6,7 @@
 #include "broker/shard/shard.h"
 
 struct link_shard {
-    struct source_pool *pool;
+    struct kafka_pool *pool;
     struct fetcher *fetcher; /* NULL once the shard is closing */
 };
 

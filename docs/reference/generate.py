@@ -183,17 +183,17 @@ def metrics(build: Path) -> str:
             alert["lasts"],
             code(alert["expression"]),
         ]
-        for alert in tables(ROOT, build, "admin/alerts.c")["alerts"]
+        for alert in tables(ROOT, build, "monitoring/alerts.c")["alerts"]
     )
     introduction = "[Monitoring](../monitoring.md) explains how to collect these."
     return "\n".join([
         header("Metrics and alerts", "the tables in admin/", introduction),
         "## Metrics\n",
         "Served at `/metrics`. Counters start at 0 when the broker starts.\n",
-        metric_table(tables(ROOT, build, "admin/metrics.c")["metrics"]),
+        metric_table(tables(ROOT, build, "monitoring/metrics.c")["metrics"]),
         "## kafka_exporter metrics\n",
         "Served at `/metrics/kafka_exporter`.\n",
-        metric_table(tables(ROOT, build, "admin/exporter.c")["exporter_metrics"]),
+        metric_table(tables(ROOT, build, "monitoring/exporter.c")["exporter_metrics"]),
         "## Alerts\n",
         "`flotilla generate alerts` prints these as Prometheus rules. Each links to its remedy.\n",
         table(["Alert", "Severity", "For", "Expression"], alerts),

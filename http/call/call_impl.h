@@ -104,7 +104,7 @@ struct call {
     } work;
 
     /* Per-module state, NULL until the call uses the module. */
-    struct kafka_request *requests;
+    struct local_request *requests;
     struct login_attempt *login;
     struct finding *finding;
     struct producing *producing;

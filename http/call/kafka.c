@@ -5,13 +5,13 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "broker/shard/shard.h"
+#include "client/denial.h"
 #include "http/call/call_impl.h"
 #include "http/call/controller.h"
 #include "http/call/warnings.h"
 #include "http/limits.h"
-#include "link/client/denial.h"
-#include "net/route/session.h"
 #include "net/api/authorizer.h"
+#include "net/route/session.h"
 #include "schema/find_coordinator.h"
 #include "schema/list_offsets.h"
 #include "schema/offset_commit.h"
@@ -24,8 +24,8 @@
 
 /* One Kafka request. Each has its own router session, so that requests never
  * queue behind each other. */
-struct kafka_request {
-    struct kafka_request *prev, *next;
+struct local_request {
+    struct local_request *prev, *next;
     struct call *call;
     struct rest_kafka_options options;
     struct route_session *session;
@@ -49,7 +49,7 @@ uint64_t rest_backoff_ms(unsigned attempt)
     return retry_backoff_ms(BACKOFF_FIRST_MS, BACKOFF_MAX_MS, attempt);
 }
 
-static void request_free(struct kafka_request *r)
+static void request_free(struct local_request *r)
 {
     DL_DELETE(r->call->requests, r);
     r->call->home->fetched_bytes -= r->held_bytes;
@@ -61,15 +61,15 @@ static void request_free(struct kafka_request *r)
 
 void call_kafka_cancel(struct call *c)
 {
-    struct kafka_request *r = NULL;
-    struct kafka_request *next = NULL;
+    struct local_request *r = NULL;
+    struct local_request *next = NULL;
     DL_FOREACH_SAFE(c->requests, r, next)
     {
         request_free(r);
     }
 }
 
-static void submit(struct kafka_request *r)
+static void submit(struct local_request *r)
 {
     if (r->options.to_broker) {
         route_submit_to(r->session, r->options.broker, &r->routed,
@@ -79,7 +79,7 @@ static void submit(struct kafka_request *r)
     }
 }
 
-static void deliver(struct kafka_request *r)
+static void deliver(struct local_request *r)
 {
     struct rest_call *call = &r->call->pub;
     const void *response = r->response;
@@ -96,7 +96,7 @@ static void deliver(struct kafka_request *r)
 
 static void on_timer(struct env_timer *timer)
 {
-    struct kafka_request *r = timer->arg;
+    struct local_request *r = timer->arg;
     if (r->complete) {
         deliver(r);
     } else {
@@ -139,7 +139,7 @@ static void on_found(struct route_call *find, struct route_response *response)
 /* Sends FindCoordinator, which creates the offsets topic on first use. The key
  * is the group in the URL, because the user must be allowed to describe the
  * group. */
-static void find_coordinator(struct kafka_request *r)
+static void find_coordinator(struct local_request *r)
 {
     struct find_coordinator_request in = {
         .key = rest_path(&r->call->pub, "group")};
@@ -155,7 +155,7 @@ static void find_coordinator(struct kafka_request *r)
     route_submit(r->session, &r->find, &in);
 }
 
-static bool retry(struct kafka_request *r,
+static bool retry(struct local_request *r,
                   const struct route_response *response)
 {
     const struct rest_kafka_options *o = &r->options;
@@ -228,7 +228,7 @@ static void replace_stale_errors(const struct image *image, int16_t api_key,
 
 static void on_synced(struct rest_call *call)
 {
-    for (struct kafka_request *r = call_of(call)->requests; r != NULL;
+    for (struct local_request *r = call_of(call)->requests; r != NULL;
          r = r->next) {
         if (r->syncing) {
             r->syncing = false;
@@ -239,7 +239,7 @@ static void on_synced(struct rest_call *call)
 
 /* If the response reports an unknown topic, refreshes this broker's metadata
  * and retries, because the topic may be new. Returns true if it does so. */
-static bool sync_and_retry(struct kafka_request *r,
+static bool sync_and_retry(struct local_request *r,
                            const struct route_response *response)
 {
     struct errors e = {0};
@@ -266,7 +266,7 @@ static bool only_reads(int16_t key)
 
 /* Counts a large response against the shard's memory while the response waits
  * for a quota or a worker thread. Returns false if memory is short. */
-static bool admit_response(struct kafka_request *r, size_t size)
+static bool admit_response(struct local_request *r, size_t size)
 {
     struct call *c = r->call;
     if (size <= LIMIT_REST_INLINE || !only_reads(r->options.api_key) ||
@@ -290,7 +290,7 @@ static bool admit_response(struct kafka_request *r, size_t size)
 static void on_response(struct route_call *routed,
                         struct route_response *response)
 {
-    struct kafka_request *r = routed->arg;
+    struct local_request *r = routed->arg;
     if (response->body != NULL) {
         replace_stale_errors(r->call->pub.shard->image, r->options.api_key,
                              response->body);
@@ -320,7 +320,7 @@ static void on_response(struct route_call *routed,
     }
 }
 
-static bool keep_request(struct kafka_request *r)
+static bool keep_request(struct local_request *r)
 {
     r->options.request =
         codec_copy(codec_api_find(r->options.api_key)->request,
@@ -366,7 +366,7 @@ void rest_kafka_with(struct rest_call *call, const struct rest_kafka_options *o)
         return;
     }
     struct route_identity identity = rest_identity_of(call);
-    struct kafka_request *r = mem_zalloc(sizeof *r);
+    struct local_request *r = mem_zalloc(sizeof *r);
     r->call = c;
     r->begun_ms = env_now_ms(call->shard->env);
     r->options = *o;

@@ -9,8 +9,8 @@
 #ifndef HTTP_CALL_KAFKA_H
 #define HTTP_CALL_KAFKA_H
 
+#include "client/retry.h"
 #include "http/call/call.h"
-#include "link/client/retry.h"
 #include "net/route/session.h"
 #include "schema/apis.h"
 

@@ -3,9 +3,9 @@
 #include <stdio.h>
 #include <strings.h>
 
+#include "client/denial.h"
 #include "http/call/call_impl.h"
 #include "http/limits.h"
-#include "link/client/denial.h"
 
 #define MESSAGE_MAX 1024
 #define POLICY "Content-Security-Policy"

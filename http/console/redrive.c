@@ -1,5 +1,5 @@
 /* POST /v1/groups/{group}/redrive: redrives one batch of a share group's dead
- * letters, by the rules of link/client/redrive.h. The client repeats the
+ * letters, by the rules of client/redrive.h. The client repeats the
  * request with the response's `cursor` and `until`, until it has `at_end`. */
 #include "http/call/call_impl.h"
 #include "http/call/kafka.h"

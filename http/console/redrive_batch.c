@@ -1,5 +1,5 @@
 /* Reads one batch of dead letters, and performs the steps of
- * link/client/redrive.h for it. */
+ * client/redrive.h for it. */
 #include "http/call/kafka.h"
 #include "http/console/redrive_impl.h"
 

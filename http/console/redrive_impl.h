@@ -2,8 +2,8 @@
 #ifndef HTTP_CONSOLE_REDRIVE_IMPL_H
 #define HTTP_CONSOLE_REDRIVE_IMPL_H
 
+#include "client/redrive.h"
 #include "http/records/read.h"
-#include "link/client/redrive.h"
 
 /* The call's state. */
 struct redrive_call {

@@ -6,7 +6,7 @@
 
 #include "base/assert.h"
 #include "base/log/log.h"
-#include "link/client/retry.h"
+#include "client/retry.h"
 #include "link/fetch/fetcher_impl.h"
 
 #define RETRY_FIRST_MS 50
@@ -107,7 +107,7 @@ void cursor_clear_problem(struct cursor *c)
 void cursor_retry(struct cursor *c, const char *format, ...)
 {
     struct upstream *u = c->upstream;
-    char text[LIMIT_LINK_REASON];
+    char text[LIMIT_FAILURE_REASON];
     va_list args;
     va_start(args, format);
     vsnprintf(text, sizeof text, format, args);

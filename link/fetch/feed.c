@@ -8,7 +8,7 @@
 void exchange_unref(struct exchange *x)
 {
     if (--x->references == 0) {
-        source_call_release(&x->call);
+        kafka_call_release(&x->call);
         mem_free(x);
     }
 }
@@ -62,7 +62,7 @@ static void exchange_failed(struct feed *feed, const struct exchange *x)
     }
 }
 
-static void on_response(struct source_call *call)
+static void on_response(struct kafka_call *call)
 {
     struct feed *feed = call->arg;
     struct exchange *x = feed->exchange;
@@ -120,7 +120,7 @@ static void send_next(struct env_timer *timer)
         return;
     }
     feed->exchange = x;
-    source_call_send(feed->upstream->client, &x->call);
+    kafka_call_send(feed->upstream->client, &x->call);
 }
 
 void feed_wake(struct feed *feed)

@@ -54,10 +54,10 @@ static void upstream_disconnect(struct upstream *u)
     for (struct cursor *c = u->cursors; c != NULL; c = c->next) {
         cursor_detach(c);
     }
-    source_client_free(u->client);
+    kafka_client_free(u->client);
     u->client = NULL;
     u->looking_up = false;
-    source_call_release(&u->lookup);
+    kafka_call_release(&u->lookup);
     while (u->feeds != NULL) {
         feed_free(u->feeds);
     }
@@ -71,8 +71,8 @@ static void upstream_reconcile(struct fetcher *f, struct upstream *u)
     LL_SEARCH_SCALAR(u->cursors, wanted, wanted, true);
     if (wanted == NULL ||
         (u->client != NULL &&
-         !source_settings_match(source_client_settings(u->client),
-                                link_property, link))) {
+         !kafka_settings_match(kafka_client_settings(u->client), link_property,
+                               link))) {
         upstream_disconnect(u);
     }
     LL_FOREACH_SAFE(u->feeds, feed, next)
@@ -233,8 +233,7 @@ void fetcher_wake(struct fetcher *f)
     }
 }
 
-struct fetcher *fetcher_new(struct broker_shard *shard,
-                            struct source_pool *pool)
+struct fetcher *fetcher_new(struct broker_shard *shard, struct kafka_pool *pool)
 {
     struct fetcher *f = mem_alloc(sizeof *f);
     *f = (struct fetcher){.shard = shard, .pool = pool};

@@ -7,11 +7,11 @@
 #define LINK_FETCH_FETCHER_H
 
 #include "broker/shard/shard.h"
-#include "link/client/client.h"
+#include "client/client.h"
 
 struct fetcher;
 struct fetcher *fetcher_new(struct broker_shard *shard,
-                            struct source_pool *pool);
+                            struct kafka_pool *pool);
 /* Call when the image or a partition's role has changed. Only schedules the
  * work. */
 void fetcher_wake(struct fetcher *fetcher);

@@ -18,6 +18,7 @@
 #define LINK_FETCH_FETCHER_IMPL_H
 
 #include "link/fetch/fetcher.h"
+#include "link/limits.h"
 #include "partition/mirror/mirror.h"
 
 /* The request that an attached cursor needs next, most urgent first. */
@@ -138,7 +139,7 @@ struct cursor {
 /* One request to a source broker, and its response. Pending copies hold
  * references, because they point into the response. */
 struct exchange {
-    struct source_call call;
+    struct kafka_call call;
     unsigned references;
     enum cursor_step step;
     int32_t n_cursors;
@@ -170,10 +171,10 @@ struct feed {
 struct upstream {
     struct broker_shard *shard;
     struct uuid link;
-    struct source_client *client; /* NULL while nothing is to be fetched */
+    struct kafka_client *client; /* NULL while nothing is to be fetched */
     struct cursor *cursors;
     struct feed *feeds;
-    struct source_call lookup;
+    struct kafka_call lookup;
     bool looking_up;
     uint64_t rotated_ms; /* when lookups last changed to another broker */
     uint64_t log_window_ms;
@@ -185,7 +186,7 @@ struct upstream {
 
 struct fetcher {
     struct broker_shard *shard;
-    struct source_pool *pool;
+    struct kafka_pool *pool;
     struct cursor *cursors; /* uthash */
     struct upstream *upstreams;
     struct env_timer timer;

@@ -55,7 +55,7 @@ static const char *const fault_texts[MIRROR_FAULT_COUNT][2] = {
 static void describe_fault(struct cursor *c, const char *cause)
 {
     const char *const *parts = fault_texts[c->health.fault];
-    char text[LIMIT_LINK_REASON];
+    char text[LIMIT_FAILURE_REASON];
     int n = snprintf(text, sizeof text, "%s %" PRId64 "%s", parts[0],
                      c->health.fault_offset.v, parts[1]);
     ASSERT(n < (int)sizeof text);

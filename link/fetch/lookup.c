@@ -3,7 +3,7 @@
  * up too, since a deposed leader that is cut off reports no error. */
 #include <stdlib.h>
 
-#include "link/client/leaders.h"
+#include "client/leaders.h"
 #include "link/fetch/fetcher_impl.h"
 #include "metadata/links/link_settings.h"
 #include "schema/apis.h"
@@ -73,7 +73,7 @@ static void apply_partition(struct cursor *c,
         return;
     }
     int32_t last_epoch = partition_mirror_position(p).last_epoch;
-    if (source_leader(c->upstream->lookup.response, r) < 0) {
+    if (kafka_leader(c->upstream->lookup.response, r) < 0) {
         cursor_retry(c, "The partition has no leader on the source.");
     } else if (r->leader_epoch >= 0 && r->leader_epoch < last_epoch) {
         epoch_regressed(c, r->leader_epoch, last_epoch);
@@ -115,7 +115,7 @@ static bool is_linked_cluster(const struct upstream *u, struct wire_str id)
                             wire_str_is(id, link->source_cluster));
 }
 
-static void on_response(struct source_call *call)
+static void on_response(struct kafka_call *call)
 {
     struct upstream *u = call->arg;
     const struct metadata_response *r = call->response;
@@ -142,7 +142,7 @@ static void on_response(struct source_call *call)
             "The source does not list the partition. Check that the topic "
             "exists there, and that the link's user may describe it.");
     }
-    source_call_release(call);
+    kafka_call_release(call);
     fetcher_hurry(u->fetcher);
 }
 
@@ -154,12 +154,12 @@ static int compare_names(const void *a, const void *b)
 
 static void send_request(struct upstream *u, const char **names, size_t n)
 {
-    struct source_call *call = &u->lookup;
-    *call = (struct source_call){.api = API_METADATA,
-                                 .min_version = METADATA_WITH_EPOCHS,
-                                 .node = SOURCE_ANY_BROKER,
-                                 .cb = on_response,
-                                 .arg = u};
+    struct kafka_call *call = &u->lookup;
+    *call = (struct kafka_call){.api = API_METADATA,
+                                .min_version = METADATA_WITH_EPOCHS,
+                                .node = KAFKA_ANY_BROKER,
+                                .cb = on_response,
+                                .arg = u};
     struct metadata_request *r = arena_zalloc(&call->arena, sizeof *r);
     r->topics = arena_array(&call->arena, n, sizeof *r->topics);
     qsort(names, n, sizeof *names, compare_names);
@@ -171,7 +171,7 @@ static void send_request(struct upstream *u, const char **names, size_t n)
     }
     call->request = r;
     u->looking_up = true;
-    source_call_send(u->client, call);
+    kafka_call_send(u->client, call);
 }
 
 static bool ensure_client(struct upstream *u)
@@ -179,15 +179,15 @@ static bool ensure_client(struct upstream *u)
     if (u->client != NULL) {
         return true;
     }
-    char why[LIMIT_LINK_REASON];
-    struct source_settings *settings = source_settings_new(
+    char why[LIMIT_FAILURE_REASON];
+    struct kafka_settings *settings = kafka_settings_new(
         link_property, image_link_by_id(u->shard->image, &u->link), why,
         sizeof why);
     if (settings == NULL) {
         fail_remaining(u, why);
         return false;
     }
-    u->client = source_client_new(u->fetcher->pool, settings);
+    u->client = kafka_client_new(u->fetcher->pool, settings);
     u->rotated_ms = upstream_now(u);
     return true;
 }
@@ -226,7 +226,7 @@ bool lookup_run(struct upstream *u)
     if (n > 0 && ensure_client(u)) {
         if (now - u->rotated_ms >= (failing ? ROTATE_WAITING_MS : ROTATE_MS)) {
             u->rotated_ms = now;
-            source_client_rotate(u->client);
+            kafka_client_rotate(u->client);
         }
         send_request(u, names, n);
     }

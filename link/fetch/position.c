@@ -37,7 +37,7 @@ static bool starts_topic(struct cursor *const *sorted, size_t i)
     return i == 0 || strcmp(sorted[i]->topic, sorted[i - 1]->topic) != 0;
 }
 
-static void build_retention(struct source_call *call,
+static void build_retention(struct kafka_call *call,
                             struct cursor *const *sorted, size_t n)
 {
     struct arena *a = &call->arena;
@@ -61,7 +61,7 @@ static void build_retention(struct source_call *call,
     call->request = r;
 }
 
-static void build_epochs(struct source_call *call, struct cursor *const *sorted,
+static void build_epochs(struct kafka_call *call, struct cursor *const *sorted,
                          size_t n)
 {
     struct arena *a = &call->arena;
@@ -86,8 +86,8 @@ static void build_epochs(struct source_call *call, struct cursor *const *sorted,
     call->request = r;
 }
 
-static void build_offsets(struct source_call *call,
-                          struct cursor *const *sorted, size_t n)
+static void build_offsets(struct kafka_call *call, struct cursor *const *sorted,
+                          size_t n)
 {
     struct arena *a = &call->arena;
     struct list_offsets_request *r = arena_zalloc(a, sizeof *r);
@@ -230,7 +230,7 @@ static void apply_epoch(
 static void skip_to(struct cursor *c, int64_t start)
 {
     if (c->at.offset > 0) {
-        char reason[LIMIT_LINK_REASON];
+        char reason[LIMIT_FAILURE_REASON];
         snprintf(reason, sizeof reason,
                  "The source deleted offsets %" PRId64 " to %" PRId64
                  " before they were copied.",

@@ -62,8 +62,7 @@ static void add_partition(struct fetch_request *r, struct arena *a,
                           const struct cursor *c,
                           struct fetch_request_partition *slot)
 {
-    const struct source_settings *s =
-        source_client_settings(c->upstream->client);
+    const struct kafka_settings *s = kafka_client_settings(c->upstream->client);
     if (r->n_topics == 0 ||
         !wire_str_is(r->topics[r->n_topics - 1].topic, c->topic)) {
         r->topics[r->n_topics++] = (struct fetch_request_topic){
@@ -124,8 +123,8 @@ static void add_cursors(struct fetch_request *r, struct arena *a,
 
 void session_build(struct feed *feed, struct exchange *x)
 {
-    const struct source_settings *s =
-        source_client_settings(feed->upstream->client);
+    const struct kafka_settings *s =
+        kafka_client_settings(feed->upstream->client);
     struct plan plan = plan_request(feed);
     if (plan.n_ready == 0) {
         return;
@@ -229,7 +228,7 @@ static void adapt_to_quota(struct feed *feed, const struct exchange *x,
         feed->withheld_ms = 0;
     }
     feed->quota_bytes =
-        bytes < source_client_settings(feed->upstream->client)->fetch_bytes
+        bytes < kafka_client_settings(feed->upstream->client)->fetch_bytes
             ? (uint32_t)bytes
             : 0;
 }

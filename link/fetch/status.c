@@ -38,7 +38,7 @@ static bool source_is_responding(const struct cursor *c, uint64_t now)
 {
     return c->at.responded &&
            now - c->source.seen_ms <=
-               source_client_settings(c->upstream->client)->fetch_wait_ms +
+               kafka_client_settings(c->upstream->client)->fetch_wait_ms +
                    RESPONSE_GRACE_MS;
 }
 

@@ -22,7 +22,7 @@ static const struct link_key keys[] = {
     {"ssl.keystore.key", "", .kind = LINK_KEY_SECRET},
     {"ssl.key.password", "", .kind = LINK_KEY_SECRET},
     {"ssl.endpoint.identification.algorithm", "https", .kind = LINK_KEY_TEXT},
-    /* For the following keys, link/client has the defaults, and the AlterLink
+    /* For the following keys, client has the defaults, and the AlterLink
      * handler checks the values. */
     {"sasl.jaas.config", "", .kind = LINK_KEY_SECRET},
     {"sasl.oauthbearer.token.endpoint.url", "", .kind = LINK_KEY_TEXT},

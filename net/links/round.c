@@ -29,7 +29,7 @@ static void move_call(struct round_call *call, struct round_call **list)
 static void free_call(struct round_call *call)
 {
     move_call(call, NULL);
-    source_call_release(&call->source);
+    kafka_call_release(&call->source);
     arena_free(&call->arena);
     mem_free(call);
 }
@@ -63,7 +63,7 @@ struct round_call *round_call_new(struct round *round,
     return call;
 }
 
-static void on_source_response(struct source_call *source)
+static void on_source_response(struct kafka_call *source)
 {
     struct round_call *call = source->arg;
     struct round *round = call->round;
@@ -91,13 +91,13 @@ void round_send_source(struct round_call *call, node_id node, int16_t api,
                        const void *request)
 {
     ASSERT(call->state == CALL_QUEUED && call->round->source != NULL);
-    call->source = (struct source_call){.api = api,
-                                        .min_version = min_version,
-                                        .max_version = max_version,
-                                        .node = node,
-                                        .request = request,
-                                        .cb = on_source_response,
-                                        .arg = call};
+    call->source = (struct kafka_call){.api = api,
+                                       .min_version = min_version,
+                                       .max_version = max_version,
+                                       .node = node,
+                                       .request = request,
+                                       .cb = on_source_response,
+                                       .arg = call};
 }
 
 static bool is_busy(const struct round *round, node_id node)
@@ -127,7 +127,7 @@ static void send_queued(struct round *round)
             complete(call);
         } else {
             call->state = CALL_SOURCE;
-            source_call_send(*round->source, &call->source);
+            kafka_call_send(*round->source, &call->source);
         }
     }
 }
@@ -226,7 +226,7 @@ void round_cancel(struct round *round)
     DL_FOREACH_SAFE(round->calls, call, next)
     {
         if (call->state == CALL_SOURCE && *round->source != NULL) {
-            source_client_free(*round->source);
+            kafka_client_free(*round->source);
             *round->source = NULL;
         }
         if (call->state == CALL_CHANGE) {

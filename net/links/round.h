@@ -13,7 +13,7 @@
 #define NET_LINKS_ROUND_H
 
 #include "broker/shard/shard.h"
-#include "link/client/client.h"
+#include "client/client.h"
 #include "net/route/session.h"
 
 #define ROUND_CHANGE_TIMEOUT_MS 30000
@@ -33,7 +33,7 @@ struct round_call {
 
     const void *response; /* NULL after a failure, or for a metadata change */
     const char *why;      /* why the call failed, or NULL */
-    struct source_call source;
+    struct kafka_call source;
     struct metadata_call change;
 
     /* private */
@@ -49,7 +49,7 @@ struct round {
     void (*done)(struct round *round);
     /* The client for the source; NULL if no stage needs one. *source is freed
      * and set to NULL if the round ends with a call in flight. */
-    struct source_client **source;
+    struct kafka_client **source;
     /* Receives the metadata changes that are still in flight when the round
      * ends, since they cannot be cancelled. */
     struct round_call **orphans;

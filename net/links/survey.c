@@ -111,7 +111,7 @@ char *checked_cstr(struct arena *arena, struct wire_str text, int32_t max)
 __attribute__((format(printf, 2, 0))) static const char *format_text(
     struct survey *s, const char *format, va_list args)
 {
-    char text[LIMIT_LINK_REASON];
+    char text[LIMIT_FAILURE_REASON];
     vsnprintf(text, sizeof text, format, args);
     for (char *c = text; *c != '\0'; c++) {
         if (*c < ' ' || *c > '~') {
@@ -314,7 +314,7 @@ void survey_request_features(struct survey *s,
     const struct api_versions_request r = {
         .client_software_name = WIRE_STR("flotilla"),
         .client_software_version = WIRE_STR("link")};
-    round_send_source(call, SOURCE_ANY_BROKER, API_API_VERSIONS, 0, 3,
+    round_send_source(call, KAFKA_ANY_BROKER, API_API_VERSIONS, 0, 3,
                       arena_copy(&call->arena, &r, sizeof r));
 }
 

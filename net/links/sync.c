@@ -6,7 +6,7 @@
 #include "base/assert.h"
 #include "base/log/log.h"
 #include "base/mem.h"
-#include "link/client/retry.h"
+#include "client/retry.h"
 #include "link/link.h"
 #include "net/api/api.h"
 #include "net/front.h"
@@ -190,22 +190,22 @@ static void begin_sync(struct link_sync *sync, struct link_task *task,
 {
     ASSERT(task->syncing.running == NULL && is_syncing(link));
     if (task->client == NULL) {
-        char why[LIMIT_LINK_REASON];
-        struct source_settings *settings =
-            source_settings_new(link_property, link, why, sizeof why);
+        char why[LIMIT_FAILURE_REASON];
+        struct kafka_settings *settings =
+            kafka_settings_new(link_property, link, why, sizeof why);
         if (settings == NULL) {
             set_error(task, link->name, why);
             task->syncing.due_ms = UINT64_MAX;
             return;
         }
-        task->client = source_client_new(sync->shard->links->pool, settings);
+        task->client = kafka_client_new(sync->shard->links->pool, settings);
     }
     /* Switch to another source broker, in case the current broker is cut off
      * from its controller and has stale metadata. */
     if (task->n_rounds > 0 &&
         (task->report->promotes || task->error[0] != '\0' ||
          task->n_rounds % ROUNDS_PER_BROKER == 0)) {
-        source_client_rotate(task->client);
+        kafka_client_rotate(task->client);
     }
     struct survey *s = survey_begin(sync, task, sync_stages, on_synced);
     name_filter_init(&s->topic_filter, link_setting(link, "topics"),
@@ -228,7 +228,7 @@ static void disconnect(struct link_task *task)
     task->syncing = (struct schedule){0};
     task->standstill.holds = false;
     if (task->client != NULL) {
-        source_client_free(task->client);
+        kafka_client_free(task->client);
         task->client = NULL;
     }
 }

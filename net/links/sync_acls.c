@@ -105,7 +105,7 @@ bool stage_read_acls(struct round *round)
     if (survey_of(round)->source_level.is_known) {
         struct round_call *call = round_call_new(round, on_acls, NULL);
         call->keep = true;
-        round_send_source(call, SOURCE_ANY_BROKER, API_DESCRIBE_ACLS, 1, 3,
+        round_send_source(call, KAFKA_ANY_BROKER, API_DESCRIBE_ACLS, 1, 3,
                           &all);
     }
     return false;
@@ -400,7 +400,7 @@ bool stage_read_revocations(struct round *round)
         s->acls->grants_fingerprint != s->task->audited_grants) {
         struct round_call *call = round_call_new(round, on_audit, NULL);
         call->keep = true;
-        round_send_source(call, SOURCE_ANY_BROKER, API_DESCRIBE_AUDIT, 0, 0,
+        round_send_source(call, KAFKA_ANY_BROKER, API_DESCRIBE_AUDIT, 0, 0,
                           &all);
     }
     return false;

@@ -13,8 +13,8 @@
 #include "base/assert.h"
 #include "base/log/log.h"
 #include "base/mem.h"
+#include "client/request.h"
 #include "coordinator/txn/transaction_state.h"
-#include "link/client/request.h"
 #include "net/links/sync_impl.h"
 #include "schema/api_versions.h"
 #include "schema/describe_producers.h"
@@ -507,7 +507,7 @@ bool stage_write_commits(struct round *round)
     }
     if (round->cursor++ == 0) { /* creates __transaction_state */
         const struct find_coordinator_request any = {
-            .key = WIRE_STR("link"), .key_type = SOURCE_TRANSACTION};
+            .key = WIRE_STR("link"), .key_type = KAFKA_KEY_TRANSACTION};
         round_send_local(round_call_new(round, NULL, NULL), -1,
                          API_FIND_COORDINATOR, 3, &any);
     }

@@ -96,7 +96,7 @@ static bool is_unusable(struct comparison *c, const struct image_config *config)
 static void compare_one(struct comparison *c,
                         const struct describe_configs_response_config *source)
 {
-    char why[LIMIT_LINK_REASON];
+    char why[LIMIT_FAILURE_REASON];
     char *name = checked_cstr(c->scratch, source->name, CONFIG_NAME_MAX);
     char *value = checked_cstr(c->scratch, source->value, VALUE_MAX);
     bool overrides = source->config_source == SOURCE_TOPIC_OVERRIDE;
@@ -280,7 +280,7 @@ void request_source_configs(struct round_call *call, int8_t resource_type,
         r->resources[i].resource_name = wire_str_of(names[i]);
         r->resources[i].n_configuration_keys = -1;
     }
-    round_send_source(call, SOURCE_ANY_BROKER, API_DESCRIBE_CONFIGS, 1, 4, r);
+    round_send_source(call, KAFKA_ANY_BROKER, API_DESCRIBE_CONFIGS, 1, 4, r);
 }
 
 bool stage_read_configs(struct round *round)

@@ -111,7 +111,7 @@ bool stage_list_group_configs(struct round *round)
     if (survey_of(round)->group_filter.include != NULL) {
         struct round_call *call = round_call_new(round, on_listed, NULL);
         call->keep = true;
-        round_send_source(call, SOURCE_ANY_BROKER, API_LIST_CONFIG_RESOURCES, 1,
+        round_send_source(call, KAFKA_ANY_BROKER, API_LIST_CONFIG_RESOURCES, 1,
                           1, &groups);
     }
     return false;
@@ -220,7 +220,7 @@ static void compare_value(struct comparison *c, const struct config_key *key,
 static void compare_one(struct comparison *c,
                         const struct describe_configs_response_config *source)
 {
-    char why[LIMIT_LINK_REASON];
+    char why[LIMIT_FAILURE_REASON];
     const char *name = checked_cstr(c->scratch, source->name, CONFIG_NAME_MAX);
     const char *value = checked_cstr(c->scratch, source->value, VALUE_MAX);
     bool overrides = source->config_source == SOURCE_GROUP_OVERRIDE;

@@ -142,10 +142,10 @@ struct schedule {
 struct link_task {
     struct uuid id;
     uint32_t version; /* the version of the settings that `client` uses */
-    struct source_client *client;
+    struct kafka_client *client;
     struct schedule syncing, finishing;
-    struct survey *report;         /* the last round that did not fail */
-    char error[LIMIT_LINK_REASON]; /* the last round's error, or "" */
+    struct survey *report;            /* the last round that did not fail */
+    char error[LIMIT_FAILURE_REASON]; /* the last round's error, or "" */
     uint64_t synced_ms;
     uint64_t n_rounds;   /* successful rounds with the current settings */
     uint64_t round;      /* the number of the running or last sync round */

@@ -122,7 +122,7 @@ bool stage_check_permissions(struct round *round)
         .include_cluster_authorized_operations = true};
     if (survey_of(round)->group_filter.include != NULL) {
         round_send_source(round_call_new(round, on_permissions, NULL),
-                          SOURCE_ANY_BROKER, API_METADATA, 8, 10, &no_topics);
+                          KAFKA_ANY_BROKER, API_METADATA, 8, 10, &no_topics);
     }
     return false;
 }

@@ -9,7 +9,7 @@
 #include "base/assert.h"
 #include "base/env/env_thread.h"
 #include "base/mem.h"
-#include "link/client/leaders.h"
+#include "client/leaders.h"
 #include "metadata/registry/registry_topic.h"
 #include "net/links/schema_comparer.h"
 #include "net/links/sync_impl.h"
@@ -357,7 +357,7 @@ bool stage_compare_schemas(struct round *round)
     c->side = REGISTRY_OF_SOURCE;
     c->logs[REGISTRY_OF_SOURCE].end = -1;
     c->logs[REGISTRY_OF_MIRROR].end = local != NULL ? -1 : 0;
-    c->source_leader = source_leader(s->metadata, source_partition(source, 0));
+    c->source_leader = kafka_leader(s->metadata, kafka_partition(source, 0));
     if (c->source_leader < 0) {
         fail(s, kafka_error_name(KAFKA_LEADER_NOT_AVAILABLE));
     } else {

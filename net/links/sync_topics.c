@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "base/assert.h"
-#include "link/client/leaders.h"
+#include "client/leaders.h"
 #include "metadata/controller/dedicated_controllers.h"
 #include "metadata/registry/registry_topic.h"
 #include "net/links/sync_impl.h"
@@ -28,7 +28,7 @@ static void on_metadata(struct round_call *call)
     if (s->metadata == NULL) {
         survey_fail(s, "%s", call->why);
     } else if (s->metadata->n_brokers < 1 ||
-               s->metadata->n_brokers > LIMIT_SOURCE_BROKERS) {
+               s->metadata->n_brokers > LIMIT_CLIENT_BROKERS) {
         survey_fail(s, "The source lists %d brokers. It may still be starting.",
                     s->metadata->n_brokers);
     }
@@ -39,7 +39,7 @@ bool stage_read_metadata(struct round *round)
     static const struct metadata_request all = {.n_topics = -1};
     struct round_call *call = round_call_new(round, on_metadata, NULL);
     call->keep = true;
-    round_send_source(call, SOURCE_ANY_BROKER, API_METADATA, 4, 12, &all);
+    round_send_source(call, KAFKA_ANY_BROKER, API_METADATA, 4, 12, &all);
     return false;
 }
 
@@ -90,7 +90,7 @@ static void take_leaders(struct survey *s, struct sync_topic *t,
         const struct metadata_response_partition *p = &source->partitions[i];
         if (p->partition_index >= 0 && p->partition_index < t->n_source) {
             t->partitions[p->partition_index].source_leader =
-                source_leader(s->metadata, p);
+                kafka_leader(s->metadata, p);
             /* Ignore the leader epoch before Metadata v9 (Kafka 2.4), because
              * older brokers may report stale epochs. */
             t->partitions[p->partition_index].source_epoch =
@@ -214,7 +214,7 @@ static void check_coordinators(struct survey *s,
                                const struct metadata_response_topic *offsets)
 {
     for (int i = 0; i < offsets->n_partitions; i++) {
-        if (source_leader(s->metadata, &offsets->partitions[i]) < 0) {
+        if (kafka_leader(s->metadata, &offsets->partitions[i]) < 0) {
             s->incomplete = true;
             survey_notice(s, true, "groups", WIRE_NULL_STR,
                           "Some groups have no coordinator on the source.");
@@ -283,7 +283,7 @@ static void follow_unlisted(struct survey *s, struct sync_topic *t)
     r->n_topics = 1;
     r->topics = arena_zalloc(&call->arena, sizeof *r->topics);
     r->topics->name = wire_str_of(t->name);
-    round_send_source(call, SOURCE_ANY_BROKER, API_METADATA, 4, 12, r);
+    round_send_source(call, KAFKA_ANY_BROKER, API_METADATA, 4, 12, r);
 }
 
 bool stage_find_deleted(struct round *round)

@@ -19,7 +19,7 @@ from launcher import Cluster
 from suite_wire import batch
 
 TOLD_EVERY = 1.2  # seconds: a broker logs stalls once a second
-LED_MOST, OFFSETS_MOST = 20000, 100000  # that a scrape tells (admin/limits.h)
+LED_MOST, OFFSETS_MOST = 20000, 100000  # that a scrape tells (monitoring/limits.h)
 LONG = re.compile(r"event loop stalled.* shard=(\d+) ms=(\d+) "
                   r"work_ms=(\d+) turns=(\d+)")
 TRANSACTION_CASES = ("add_partitions_to_txn: all", "txn_offset_commit: all", "end_txn: all")

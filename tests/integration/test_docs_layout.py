@@ -5,7 +5,8 @@ import re
 from manual import REPOSITORY, blocks, files, prose
 
 LAYERS = (
-    "tools admin http registry net link broker coordinator partition metadata raft auth config base"
+    "tools monitoring http registry net link client broker coordinator partition metadata raft "
+    "auth config base"
 ).split()
 
 

@@ -6,8 +6,8 @@ cd "$1" || exit 2
 shift
 
 files() {
-    find base config auth raft partition metadata coordinator broker link \
-        net registry http admin tools jepsen tests -name "$1" -type f 2>/dev/null | LC_ALL=C sort
+    find base config auth raft partition metadata coordinator broker client link \
+        net registry http monitoring tools jepsen tests -name "$1" -type f 2>/dev/null | LC_ALL=C sort
 }
 
 # The build already shows it for a header that is the first directive of a C file.

@@ -11,7 +11,10 @@ import sys
 from collections import defaultdict
 from pathlib import Path
 
-FOLDERS = "base config auth raft partition metadata coordinator broker link net registry http admin"
+FOLDERS = (
+    "base config auth raft partition metadata coordinator broker client link net registry http "
+    "monitoring"
+)
 COMMENT_OR_LITERAL = re.compile(r"""/\*.*?\*/|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\])'""", re.DOTALL)
 FUNCTION = re.compile(r"(?ms)^(\w[^;{}()=#]*?)?\b(\w+)\(([^;{}]*)\)\n\{\n(.*?)^\}")
 NAME = re.compile(r"(?<![\w.>*])(?<!struct )(\w+)\b(\s*\()?")

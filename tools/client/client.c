@@ -5,20 +5,20 @@
 #include <string.h>
 #include <strings.h>
 
-#include "link/client/denial.h"
-#include "tools/cli/aliases.h"
-#include "tools/client/address.h"
-#include "tools/client/advertised.h"
-#include "tools/client/bearer.h"
 #include "base/arena.h"
 #include "base/kafka_error.h"
 #include "base/mem.h"
 #include "base/tls/tls_fips.h"
+#include "client/denial.h"
 #include "schema/metadata.h"
+#include "tools/cli/aliases.h"
+#include "tools/client/address.h"
+#include "tools/client/advertised.h"
+#include "tools/client/bearer.h"
 #include "tools/client/command_config.h"
 #include "tools/client/metadata.h"
-#include "tools/client/request.h"
 #include "tools/client/properties.h"
+#include "tools/client/request.h"
 
 #define DEFAULT_WAIT_S 30
 #define GRACE_MS 1000 /* the library tells by itself that time is over */

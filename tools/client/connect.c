@@ -6,7 +6,7 @@
 
 #include "base/buffer.h"
 #include "base/env/env_lookup.h"
-#include "link/client/request.h"
+#include "client/request.h"
 #include "tools/client/address.h"
 #include "tools/client/bearer.h"
 #include "tools/client/client.h"
@@ -31,7 +31,7 @@ void client_normalize(const char *address, char out[LIMIT_ADDRESS])
     }
 }
 
-static void set_bootstrap(const struct cli *cli, struct source_settings *s)
+static void set_bootstrap(const struct cli *cli, struct kafka_settings *s)
 {
     struct address address;
     const char *list = client_addresses(cli);
@@ -65,40 +65,40 @@ static void run_kinit(const struct cli *cli, const char *at)
     buffer_free(&line);
 }
 
-static void set_login(const struct cli *cli, struct source_settings *s)
+static void set_login(const struct cli *cli, struct kafka_settings *s)
 {
     const char *kinit = client_property(cli, CLIENT_KINIT, NULL);
-    s->mechanism = source_mechanism_find(client_mechanism(cli));
+    s->mechanism = kafka_mechanism_find(client_mechanism(cli));
     s->user = client_property(cli, "sasl.username", NULL);
     s->password = client_property(cli, "sasl.password", NULL);
     s->service = client_property(cli, "sasl.kerberos.service.name", "kafka");
     s->principal = client_property(cli, "sasl.kerberos.principal", NULL);
     s->command.keytab_path = client_property(cli, "sasl.kerberos.keytab", NULL);
-    if (s->mechanism == SOURCE_NO_SASL) {
+    if (s->mechanism == KAFKA_NO_SASL) {
         exit(cli_fail(cli, EXIT_FAILED,
                       "Unsupported sasl.mechanism=%.100s: expected PLAIN, "
                       "SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or GSSAPI.",
                       client_mechanism(cli)));
     }
-    if (s->mechanism < SOURCE_OAUTHBEARER &&
+    if (s->mechanism < KAFKA_OAUTHBEARER &&
         (s->user == NULL || s->password == NULL)) {
         exit(cli_fail(cli, EXIT_FAILED,
                       "Cannot create the Kafka client: sasl.username and "
                       "sasl.password must be set."));
     }
-    if (s->mechanism == SOURCE_GSSAPI && kinit != NULL) {
+    if (s->mechanism == KAFKA_GSSAPI && kinit != NULL) {
         run_kinit(cli, kinit);
     }
 }
 
-static struct source_client *client_open(const struct cli *cli,
-                                         struct source_settings *s)
+static struct kafka_client *client_open(const struct cli *cli,
+                                        struct kafka_settings *s)
 {
     /* Disable the client's timeouts, because each request has its own deadline
      * and backoff. */
-    *s = (struct source_settings){.for_command = true,
-                                  .request_timeout_ms = INT32_MAX,
-                                  .connect_timeout_ms = INT32_MAX};
+    *s = (struct kafka_settings){.for_command = true,
+                                 .request_timeout_ms = INT32_MAX,
+                                 .connect_timeout_ms = INT32_MAX};
     set_bootstrap(cli, s);
     client_check_properties(cli);
     s->client_id = arena_printf(&s->arena, "%.*s", INT16_MAX,
@@ -114,20 +114,20 @@ static struct source_client *client_open(const struct cli *cli,
     if (client_uses_sasl(cli)) {
         set_login(cli, s);
     }
-    return source_client_new(source_pool_new(loop_env()), s);
+    return kafka_client_new(kafka_pool_new(loop_env()), s);
 }
 
-struct source_client *client_connect(const struct cli *cli)
+struct kafka_client *client_connect(const struct cli *cli)
 {
     static struct cluster_client {
-        struct source_settings settings;
-        struct source_client *client;
+        struct kafka_settings settings;
+        struct kafka_client *client;
     } clusters[2];
     struct cluster_client *c = &clusters[command_config_is_source(cli)];
     if (c->client == NULL) {
         c->client = client_open(cli, &c->settings);
     }
-    if (c->settings.mechanism == SOURCE_OAUTHBEARER) {
+    if (c->settings.mechanism == KAFKA_OAUTHBEARER) {
         const struct bearer *bearer = bearer_take(cli);
         c->settings.command.token = bearer->token;
         c->settings.extensions = bearer->extensions;
@@ -143,5 +143,5 @@ void client_prefer(const struct cli *cli, const char *address)
 {
     char text[LIMIT_ADDRESS];
     client_normalize(address, text);
-    source_client_prefer(client_connect(cli), text);
+    kafka_client_prefer(client_connect(cli), text);
 }

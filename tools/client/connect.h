@@ -2,12 +2,12 @@
 #ifndef TOOLS_CLIENT_CONNECT_H
 #define TOOLS_CLIENT_CONNECT_H
 
-#include "link/client/client.h"
+#include "client/client.h"
 #include "tools/cli/cli.h"
 
 /* Returns the process's only client, with a valid token if it uses OAuth. Ends
  * the process if the properties are unusable. */
-struct source_client *client_connect(const struct cli *cli);
+struct kafka_client *client_connect(const struct cli *cli);
 /* Sends the requests that any broker can serve to this address first. */
 void client_prefer(const struct cli *cli, const char *address);
 /* Writes an address as the client wants it: with a port and no protocol. */

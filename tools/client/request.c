@@ -3,7 +3,7 @@
 #include <sys/param.h>
 
 #include "base/mem.h"
-#include "link/client/denial.h"
+#include "client/denial.h"
 #include "metadata/image/features.h"
 #include "schema/api_versions.h"
 #include "schema/metadata.h"
@@ -22,22 +22,22 @@
 /* After this time, the command prints what it is waiting for. */
 #define SILENCE_MS 2000
 
-static struct source_request latest;
+static struct kafka_request latest;
 static bool any_responded, any_missed;
 
-static void on_done(struct source_request *request)
+static void on_done(struct kafka_request *request)
 {
     *(bool *)request->arg = true;
     env_uv_stop(loop_env());
 }
 
 /* The caller has set the route. */
-static void start(struct source_request *r, const struct client_request *call,
+static void start(struct kafka_request *r, const struct client_request *call,
                   const void *request, bool *done)
 {
-    struct source_client *client = client_connect(call->cli);
+    struct kafka_client *client = client_connect(call->cli);
     *done = false;
-    r->call = (struct source_call){
+    r->call = (struct kafka_call){
         .api = call->api,
         .min_version = (int8_t)(call->or_older ? 0 : call->version),
         .max_version = (int8_t)call->version,
@@ -50,7 +50,7 @@ static void start(struct source_request *r, const struct client_request *call,
     r->patient = call->patient;
     r->cb = on_done;
     r->arg = done;
-    source_request_send(client, r);
+    kafka_request_send(client, r);
 }
 
 /* The latest request that was denied. */
@@ -58,7 +58,7 @@ static struct {
     int16_t api, code;
 } denied;
 
-static void note_denial(const struct source_call *call)
+static void note_denial(const struct kafka_call *call)
 {
     int16_t code = denial_find(call->api, call->version, call->response);
     if (code != KAFKA_NONE) {
@@ -67,7 +67,7 @@ static void note_denial(const struct source_call *call)
     }
 }
 
-static bool take_response(struct source_request *r, struct arena *arena,
+static bool take_response(struct kafka_request *r, struct arena *arena,
                           void *response)
 {
     bool responded = r->call.response != NULL;
@@ -79,7 +79,7 @@ static bool take_response(struct source_request *r, struct arena *arena,
                codec_api_find(r->call.api)->response->body->size);
         arena_move(arena, &r->call.arena);
     }
-    source_call_release(&r->call);
+    kafka_call_release(&r->call);
     return responded;
 }
 
@@ -96,11 +96,11 @@ static bool run(const struct client_request *call, const void *request,
                          response);
 }
 
-static void set_route(struct source_request *r,
+static void set_route(struct kafka_request *r,
                       const struct client_request *call,
                       char address[LIMIT_ADDRESS])
 {
-    *r = (struct source_request){.coordinator = call->group};
+    *r = (struct kafka_request){.coordinator = call->group};
     if (call->address != NULL && call->address != client_addresses(call->cli)) {
         client_normalize(call->address, address);
         r->address = address;
@@ -129,7 +129,7 @@ bool client_request(const struct client_request *call, const void *request,
 }
 
 struct client_pending {
-    struct source_request request;
+    struct kafka_request request;
     char address[LIMIT_ADDRESS];
     bool done;
 };
@@ -148,8 +148,8 @@ bool client_request_end(struct client_pending *p, struct arena *arena,
 {
     loop_run_until(&p->done);
     bool responded = take_response(&p->request, arena, response);
-    latest = (struct source_request){.error = p->request.error,
-                                     .n_lost = p->request.n_lost};
+    latest = (struct kafka_request){.error = p->request.error,
+                                    .n_lost = p->request.n_lost};
     memcpy(latest.why, p->request.why, sizeof latest.why);
     mem_free(p);
     return responded;
@@ -202,7 +202,7 @@ bool client_pause(const struct cli *cli)
  * because brokers order changes only within one connection. */
 static void warn_if_resent(const struct cli *cli)
 {
-    if (client_lost_response() && !source_api_is_read(latest.call.api) &&
+    if (client_lost_response() && !kafka_api_is_read(latest.call.api) &&
         !cli_has(cli, "dry-run")) {
         cli_fail(
             cli, EXIT_DONE,
@@ -226,9 +226,9 @@ static bool to_coordinator(const struct cli *cli, struct coordinator_call *call,
         .or_older = call->or_older,
         .patient = patient};
     key = wire_str_of(call->name);
-    latest = (struct source_request){.coordinator = &key,
-                                     .key_type = call->kind,
-                                     .error_of = call->error_of};
+    latest = (struct kafka_request){.coordinator = &key,
+                                    .key_type = call->kind,
+                                    .error_of = call->error_of};
     if (run(&to, call->request, call->arena, call->response)) {
         warn_if_resent(cli);
     }
@@ -333,7 +333,7 @@ bool admin_call(const struct cli *cli, int16_t api, int version,
 {
     const struct client_request call = {
         .cli = cli, .api = api, .version = version, .patient = true};
-    bool read = source_api_is_read(api);
+    bool read = kafka_api_is_read(api);
     if (arena != NULL) {
         *arena = (struct arena){0};
     }

@@ -1,11 +1,11 @@
-/* The requests of commands. link/client/request.h routes and retries them;
+/* The requests of commands. client/request.h routes and retries them;
  * these functions wait for the result and report errors. Main thread only. */
 #ifndef TOOLS_CLIENT_REQUEST_H
 #define TOOLS_CLIENT_REQUEST_H
 
 #include "base/feature_level.h"
 #include "base/kafka_error.h"
-#include "link/client/request.h"
+#include "client/request.h"
 #include "schema/apis.h"
 #include "tools/client/client.h"
 
@@ -68,7 +68,7 @@ bool admin_call(const struct cli *cli, int16_t api, int version,
                 void *response, int *status);
 
 struct coordinator_call {
-    enum source_key_type kind;
+    enum kafka_key_type kind;
     const char *name;
     int16_t api;
     int version;

@@ -48,7 +48,7 @@ static void prefer_next_broker(struct routes *r, node_id failed)
         node_id node = r->metadata.brokers[r->rotation].node_id;
         const char *address = routes_address(r, node);
         if (address != NULL && node != failed) {
-            source_client_prefer(client_connect(r->cli), address);
+            kafka_client_prefer(client_connect(r->cli), address);
             return;
         }
     }
@@ -78,10 +78,10 @@ node_id routes_leader(const struct routes *r,
                       const struct metadata_response_topic *topic,
                       int32_t partition)
 {
-    return source_leader(&r->metadata, source_partition(topic, partition));
+    return kafka_leader(&r->metadata, kafka_partition(topic, partition));
 }
 
 const char *routes_address(const struct routes *r, node_id node)
 {
-    return source_client_route(client_connect(r->cli), node);
+    return kafka_client_route(client_connect(r->cli), node);
 }

@@ -3,7 +3,7 @@
 #ifndef TOOLS_CLIENT_ROUTES_H
 #define TOOLS_CLIENT_ROUTES_H
 
-#include "link/client/leaders.h"
+#include "client/leaders.h"
 #include "tools/client/request.h"
 
 /* Starts zeroed, except for `cli` and `topics`. The owner frees `arena`. */
@@ -25,7 +25,7 @@ bool routes_retry(struct routes *r, node_id failed);
 /* NULL if the topic is unknown. */
 const struct metadata_response_topic *routes_topic(const struct routes *r,
                                                    const struct uuid *id);
-/* SOURCE_ANY_BROKER if the leader is unknown. `topic` may be NULL. */
+/* KAFKA_ANY_BROKER if the leader is unknown. `topic` may be NULL. */
 node_id routes_leader(const struct routes *r,
                       const struct metadata_response_topic *topic,
                       int32_t partition);

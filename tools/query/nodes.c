@@ -6,18 +6,18 @@
 
 #include "base/kafka_error.h"
 #include "base/mem.h"
+#include "client/leaders.h"
 #include "metadata/placement/balance.h"
 #include "metadata/placement/replica_policy.h"
-#include "link/client/leaders.h"
 #include "schema/describe_log_dirs.h"
+#include "tools/cli/partition_index.h"
 #include "tools/cli/row.h"
 #include "tools/client/connect.h"
 #include "tools/client/metadata.h"
-#include "tools/query/configs.h"
-#include "tools/query/move_list.h"
 #include "tools/client/probe.h"
 #include "tools/client/request.h"
-#include "tools/cli/partition_index.h"
+#include "tools/query/configs.h"
+#include "tools/query/move_list.h"
 
 /* The timeout for DescribeQuorum, which gets no response without a majority. */
 #define VOTES_MS 1000
@@ -491,7 +491,7 @@ const struct metadata_response_topic *nodes_topic(const struct nodes *nodes,
 const struct metadata_response_partition *nodes_partition(
     const struct nodes *nodes, struct wire_str topic, int64_t partition)
 {
-    return source_partition(nodes_topic(nodes, topic), partition);
+    return kafka_partition(nodes_topic(nodes, topic), partition);
 }
 
 const struct node *nodes_leader(const struct nodes *nodes,

@@ -1,6 +1,6 @@
 #include "tools/query/schemas_topic.h"
 
-#include "link/client/retry.h"
+#include "client/retry.h"
 #include "registry/store/log.h"
 #include "schema/fetch.h"
 #include "schema/list_offsets.h"
@@ -94,7 +94,7 @@ int16_t schemas_topic_read(const struct cli *cli, struct wire_str topic,
     int16_t error = KAFKA_NETWORK_EXCEPTION;
     client_restart_timeout();
     bool retries = routes_refresh(&routes, client_attempt_ms(cli)) ||
-                   routes_retry(&routes, SOURCE_ANY_BROKER);
+                   routes_retry(&routes, KAFKA_ANY_BROKER);
     while (retries && routes.metadata.n_topics == 1 &&
            (end < 0 || log.next < end)) {
         const struct metadata_response_topic *found = routes.metadata.topics;

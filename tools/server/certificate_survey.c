@@ -13,8 +13,8 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "base/tls/tls_expiry.h"
+#include "client/settings.h"
 #include "config/listeners.h"
-#include "link/client/settings.h"
 #include "metadata/links/link_settings.h"
 #include "net/front.h"
 #include "tools/server/tier_store.h"
@@ -44,7 +44,7 @@ struct certificate_survey {
     } listeners[LISTENERS_MAX], providers[LISTENERS_MAX];
     struct link_in_use {
         const char *name;
-        struct source_settings *settings;
+        struct kafka_settings *settings;
     } links[LIMIT_LINKS];
     /* Set by the run. */
     struct env *env;
@@ -88,8 +88,8 @@ static void take_links(struct certificate_survey *s, const struct broker *b)
     char why[512]; /* ignored: the link's status shows it */
     int n = image_links(broker_shard(b, 0)->image, &links);
     for (int i = 0; i < n && i < LIMIT_LINKS; i++) {
-        struct source_settings *settings =
-            source_settings_new(link_property, &links[i], why, sizeof why);
+        struct kafka_settings *settings =
+            kafka_settings_new(link_property, &links[i], why, sizeof why);
         if (settings != NULL) {
             s->links[s->n_links++] = (struct link_in_use){
                 arena_strdup(&s->arena, links[i].name), settings};
@@ -117,7 +117,7 @@ void certificate_survey_free(struct certificate_survey *s)
         tls_context_free(s->providers[i].context);
     }
     for (int i = 0; i < s->n_links; i++) {
-        source_settings_free(s->links[i].settings);
+        kafka_settings_free(s->links[i].settings);
     }
     buffer_free(&s->warnings);
     arena_free(&s->arena);
@@ -273,7 +273,7 @@ static void add_outgoing(struct certificate_survey *s)
         if (link->settings->uses_tls) {
             add_link_stores(s, link->name, link->settings->tls);
         }
-        if (link->settings->mechanism == SOURCE_OAUTHBEARER) {
+        if (link->settings->mechanism == KAFKA_OAUTHBEARER) {
             add_link_stores(s, link->name, link->settings->token_tls);
         }
     }

@@ -9,7 +9,6 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
-#include "admin/admin.h"
 #include "base/assert.h"
 #include "base/env/env_thread.h"
 #include "base/env/env_uv.h"
@@ -20,11 +19,12 @@
 #include "broker/broker.h"
 #include "broker/disk/layout.h"
 #include "broker/resources.h"
+#include "broker/shard/shard.h"
 #include "config/listeners.h"
 #include "config/log_dirs.h"
-#include "metadata/member/identity.h"
-#include "broker/shard/shard.h"
 #include "http/front.h"
+#include "metadata/member/identity.h"
+#include "monitoring/admin_port.h"
 #include "tools/server/config_load.h"
 #include "tools/server/known_hosts.h"
 #include "tools/server/notify.h"
@@ -65,7 +65,7 @@ struct server {
     unsigned n_shards;
     struct env *envs[BROKER_SHARDS_MAX];
     struct env *admin_env;
-    struct admin *admin;
+    struct admin_port *admin;
     struct watchdog *watchdog; /* in admin_env */
     struct env_deferred started;
     struct env_timer waiting;
@@ -112,7 +112,7 @@ static void on_ready(void *arg, struct broker *broker)
     s->ready = true;
     self_monitor_check(s->self_monitor); /* the metadata is current now */
     env_timer_stop(&s->waiting);
-    admin_serving(s->admin);
+    admin_port_serving(s->admin);
     /* tools that start Kafka in containers wait for this wording */
     log_info("server", "Transitioning from RECOVERY to RUNNING");
     log_info("server",
@@ -210,16 +210,16 @@ static void start_admin(struct server *s)
     snprintf(socket, sizeof socket, "%s/" ADMIN_SOCKET,
              broker_data_dir(s->broker));
     const struct env_uv_options loop = {.no_shard = true};
-    struct admin_options options = {.env = env_uv_new(&loop),
-                                    .broker = s->broker,
-                                    .n_shards = s->n_shards,
-                                    .shards = s->envs,
-                                    .address = l.admin_listen,
-                                    .socket = socket,
-                                    .version = FLOTILLA_RELEASE,
-                                    .commit = cli_commit()};
+    struct admin_port_options options = {.env = env_uv_new(&loop),
+                                         .broker = s->broker,
+                                         .n_shards = s->n_shards,
+                                         .shards = s->envs,
+                                         .address = l.admin_listen,
+                                         .socket = socket,
+                                         .version = FLOTILLA_RELEASE,
+                                         .commit = cli_commit()};
     s->admin_env = options.env;
-    s->admin = admin_new(&options);
+    s->admin = admin_port_new(&options);
     s->watchdog = watchdog_start(s->admin_env, s->envs, s->n_shards);
     env_uv_thread_start(s->admin_env);
 }
@@ -443,7 +443,7 @@ static void serve(struct server *s)
     watchdog_free(s->watchdog);
     broker_free(s->broker);
     if (s->admin != NULL) {
-        admin_free(s->admin);
+        admin_port_free(s->admin);
         env_uv_free(s->admin_env);
     }
     for (unsigned i = 0; i < s->n_shards; i++) {

@@ -1,7 +1,7 @@
 /* AlterLink. The controller decides the change. This handler checks what the
  * metadata cannot: regular expressions and the client's properties. */
+#include "client/client.h"
 #include "coordinator/consumer/topic_pattern.h"
-#include "link/client/client.h"
 #include "metadata/limits.h"
 #include "metadata/links/link_change.h"
 #include "metadata/links/link_settings.h"
@@ -95,7 +95,7 @@ static const char *property_after(const void *arg, const char *name)
 static const char *check_pattern(struct request *rq,
                                  const struct image_config *config)
 {
-    char why[LIMIT_LINK_REASON];
+    char why[LIMIT_FAILURE_REASON];
     const struct link_key *key = link_key_find(config->name);
     struct wire_str text = wire_str_of(config->value);
     if (key == NULL || key->kind != LINK_KEY_PATTERN || text.n <= 0) {
@@ -114,7 +114,7 @@ static const char *check_pattern(struct request *rq,
 static const char *check_settings(struct request *rq,
                                   const struct alter_call *call)
 {
-    char why[LIMIT_LINK_REASON];
+    char why[LIMIT_FAILURE_REASON];
     for (int i = 0; i < call->change.n_configs; i++) {
         const char *problem = check_pattern(rq, &call->change.configs[i]);
         if (problem != NULL) {
@@ -125,12 +125,12 @@ static const char *check_settings(struct request *rq,
         (call->change.action != LINK_UPDATE || call->link == NULL)) {
         return NULL;
     }
-    struct source_settings *settings =
-        source_settings_new(property_after, call, why, sizeof why);
+    struct kafka_settings *settings =
+        kafka_settings_new(property_after, call, why, sizeof why);
     if (settings == NULL) {
         return arena_strdup(&rq->arena, why);
     }
-    source_settings_free(settings);
+    kafka_settings_free(settings);
     return NULL;
 }
 

@@ -7,7 +7,7 @@
 #include "schema/redrive_share_group.h"
 
 #include "broker/share/share_calls.h"
-#include "link/client/redrive.h"
+#include "client/redrive.h"
 #include "net/api/api.h"
 #include "partition/limits.h"
 

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "base/kafka_error.h"
-#include "link/client/request.h"
+#include "client/request.h"
 #include "schema/create_topics.h"
 #include "schema/metadata.h"
 #include "schema/sasl_authenticate.h"
@@ -23,9 +23,9 @@ static const char *const password = "sasl.password=" SCRIPT_PASSWORD;
 static struct sim *sim;
 static struct sim_node *node;
 static struct scripted_source source;
-static struct source_pool *pool;
-static struct source_client *client;
-static struct source_call calls[3];
+static struct kafka_pool *pool;
+static struct kafka_client *client;
+static struct kafka_call calls[3];
 static bool done;
 
 static const char *property(const void *arg, const char *key)
@@ -51,22 +51,22 @@ static void set_done(void *arg)
     done = true;
 }
 
-static void on_response(struct source_call *call)
+static void on_response(struct kafka_call *call)
 {
     set_done(call);
 }
 
 static void call_open(struct env *env, void *settings)
 {
-    pool = source_pool_new(env);
-    client = source_client_new(pool, settings);
+    pool = kafka_pool_new(env);
+    client = kafka_client_new(pool, settings);
 }
 
 static void open_client(const char *const *properties)
 {
-    char why[LIMIT_LINK_REASON];
-    struct source_settings *settings =
-        source_settings_new(property, properties, why, sizeof why);
+    char why[LIMIT_FAILURE_REASON];
+    struct kafka_settings *settings =
+        kafka_settings_new(property, properties, why, sizeof why);
     ck_assert_msg(settings != NULL, "%s", why);
     sim_node_call(node, 0, call_open, settings);
 }
@@ -74,16 +74,16 @@ static void open_client(const char *const *properties)
 static void call_release(struct env *env, void *call)
 {
     (void)env;
-    source_call_release(call);
+    kafka_call_release(call);
 }
 
 static void call_send(struct env *env, void *call)
 {
     call_release(env, call);
-    source_call_send(client, call);
+    kafka_call_send(client, call);
 }
 
-static void send_metadata(struct source_call *call, node_id to)
+static void send_metadata(struct kafka_call *call, node_id to)
 {
     static const struct metadata_request request;
     call->api = API_METADATA;
@@ -116,11 +116,11 @@ static void setup(void)
 
 static void call_close(struct env *env, void *arg)
 {
-    source_client_free(client);
+    kafka_client_free(client);
     for (int i = 0; i < 3; i++) {
         call_release(env, &calls[i]);
     }
-    source_pool_close(pool, set_done, arg);
+    kafka_pool_close(pool, set_done, arg);
 }
 
 static void close_client(void)
@@ -128,7 +128,7 @@ static void close_client(void)
     done = false;
     sim_node_call(node, 0, call_close, NULL);
     ck_assert(done || sim_run_while_not(sim, is_done, NULL, SIM_S));
-    source_pool_free(pool);
+    kafka_pool_free(pool);
     client = NULL;
 }
 
@@ -156,10 +156,10 @@ START_TEST(test_invalid_settings_are_named_but_not_quoted)
         "request.timeout.ms=0",
         "fetch.max.bytes=1secret"};
     for (size_t i = 0; i < sizeof invalid / sizeof *invalid; i++) {
-        char why[LIMIT_LINK_REASON], key[64];
+        char why[LIMIT_FAILURE_REASON], key[64];
         snprintf(key, sizeof key, "%.*s", (int)strcspn(invalid[i], "="),
                  invalid[i]);
-        ck_assert_ptr_null(source_settings_new(
+        ck_assert_ptr_null(kafka_settings_new(
             property,
             PROPERTIES(invalid[i], "security.protocol=SASL_SSL", SASL,
                        mechanisms[0], password),
@@ -176,7 +176,7 @@ START_TEST(test_negotiates_versions_and_learns_brokers)
     open_client(
         PROPERTIES("bootstrap.servers=source:1, PLAINTEXT://source:9001"));
     expect_call(2, ERR_NOT_FOUND, "no valid address");
-    expect_call(SOURCE_ANY_BROKER, ERR_OK, "");
+    expect_call(KAFKA_ANY_BROKER, ERR_OK, "");
     ck_assert_int_eq(calls->version, _i ? 7 : 13);
     calls->min_version = 8;
     expect_call(2, _i ? ERR_UNSUPPORTED : ERR_OK, "");
@@ -195,7 +195,7 @@ START_TEST(test_ignores_an_invalid_broker_address)
 {
     source.edit = advertise_bad_host;
     open_client(PROPERTIES(""));
-    expect_call(SOURCE_ANY_BROKER, ERR_OK, "");
+    expect_call(KAFKA_ANY_BROKER, ERR_OK, "");
     expect_call(2, ERR_NOT_FOUND, "no valid address");
 }
 END_TEST
@@ -206,13 +206,13 @@ START_TEST(test_backs_off_and_recovers)
     sim_node_crash(source.node, SIM_KILL);
     uint64_t begun = sim_now_ns(sim);
     for (int i = 0; i < 16; i++) {
-        expect_call(SOURCE_ANY_BROKER, ERR_UNREACHABLE,
+        expect_call(KAFKA_ANY_BROKER, ERR_UNREACHABLE,
                     "source:9001 cannot be reached");
     }
     ck_assert_uint_gt(sim_now_ns(sim) - begun, 11 * SIM_S);
     ck_assert_uint_lt(sim_now_ns(sim) - begun, 15 * SIM_S);
     sim_node_restart(source.node);
-    expect_call(SOURCE_ANY_BROKER, ERR_OK, "");
+    expect_call(KAFKA_ANY_BROKER, ERR_OK, "");
 }
 END_TEST
 
@@ -224,7 +224,7 @@ START_TEST(test_reauthenticates_on_the_same_connection)
         "security.protocol=SASL_PLAINTEXT", mechanisms[_i],
         "sasl.jaas.config=M required username=link password='correct-horse';"));
     for (int i = 0; i < 10; i++) {
-        expect_call(SOURCE_ANY_BROKER, ERR_OK, "");
+        expect_call(KAFKA_ANY_BROKER, ERR_OK, "");
         sim_run_for(sim, 1100 * SIM_MS);
     }
     ck_assert_uint_eq(source.n_connections, 1);
@@ -235,7 +235,7 @@ END_TEST
 START_TEST(test_wrong_password_is_not_repeated)
 {
     open_client(PROPERTIES(SASL, mechanisms[_i], "sasl.password=secret"));
-    expect_call(SOURCE_ANY_BROKER, ERR_REFUSED, "SASL_AUTHENTICATION_FAILED");
+    expect_call(KAFKA_ANY_BROKER, ERR_REFUSED, "SASL_AUTHENTICATION_FAILED");
     ck_assert_ptr_null(strstr(calls->why, "secret"));
 }
 END_TEST
@@ -251,9 +251,9 @@ START_TEST(test_scram_checks_the_source)
 {
     source.edit = accept_any_proof;
     open_client(PROPERTIES(SASL, mechanisms[1], "sasl.password=unknown"));
-    expect_call(SOURCE_ANY_BROKER, ERR_REFUSED, "wrong SCRAM signature");
-    source.scram_iterations = LIMIT_SOURCE_SCRAM_ITERATIONS + 1;
-    expect_call(SOURCE_ANY_BROKER, ERR_REFUSED, "invalid SCRAM challenge");
+    expect_call(KAFKA_ANY_BROKER, ERR_REFUSED, "wrong SCRAM signature");
+    source.scram_iterations = LIMIT_CLIENT_SCRAM_ITERATIONS + 1;
+    expect_call(KAFKA_ANY_BROKER, ERR_REFUSED, "invalid SCRAM challenge");
 }
 END_TEST
 
@@ -286,9 +286,9 @@ START_TEST(test_bad_frame_fails_one_call)
     damage = &damages[_i];
     source.tamper = apply_corruption;
     open_client(PROPERTIES(""));
-    expect_call(SOURCE_ANY_BROKER, damage->status, damage->why);
+    expect_call(KAFKA_ANY_BROKER, damage->status, damage->why);
     source.tamper = NULL;
-    expect_call(SOURCE_ANY_BROKER, ERR_OK, "");
+    expect_call(KAFKA_ANY_BROKER, ERR_OK, "");
 }
 END_TEST
 
@@ -307,10 +307,10 @@ START_TEST(test_responses_wait_for_memory)
     source.tamper = pad_to_24_mib;
     open_client(PROPERTIES(""));
     for (int i = 0; i < 3; i++) {
-        send_metadata(&calls[i], SOURCE_ANY_BROKER);
+        send_metadata(&calls[i], KAFKA_ANY_BROKER);
         ck_assert(sim_run_while_not(sim, is_done, NULL, 20 * SIM_S) == (i < 2));
     }
-    ck_assert_uint_lt(sim_node_bytes(node), LIMIT_SOURCE_MEMORY);
+    ck_assert_uint_lt(sim_node_bytes(node), LIMIT_CLIENT_MEMORY);
     sim_node_call(node, 0, call_release, &calls[0]);
     ck_assert(sim_run_while_not(sim, is_done, NULL, 20 * SIM_S));
     ck_assert_int_eq(calls[2].status, ERR_OK);
@@ -323,12 +323,12 @@ START_TEST(test_can_be_freed_at_every_step_of_a_login)
     size_t bytes = 0;
     /* A whole login lets the event loop allocate what it keeps. */
     open_client(PROPERTIES(SASL, mechanisms[1], password));
-    send_metadata(calls, SOURCE_ANY_BROKER);
+    send_metadata(calls, KAFKA_ANY_BROKER);
     ck_assert(sim_run_while_not(sim, is_done, NULL, 20 * SIM_S));
     close_client();
     for (int n = 0; !completed; n++) {
         open_client(PROPERTIES(SASL, mechanisms[1], password));
-        send_metadata(calls, SOURCE_ANY_BROKER);
+        send_metadata(calls, KAFKA_ANY_BROKER);
         for (int i = 0; i < n && !done; i++) {
             sim_step(sim);
         }
@@ -342,27 +342,27 @@ START_TEST(test_can_be_freed_at_every_step_of_a_login)
 END_TEST
 
 /* ---- requests ------------------------------------------------------------ */
-static struct source_request routed;
+static struct kafka_request routed;
 static unsigned n_received, n_lookups;
 
-static void on_request(struct source_request *r)
+static void on_request(struct kafka_request *r)
 {
-    source_call_release(&r->call);
+    kafka_call_release(&r->call);
     set_done(r);
 }
 
 static void request_send(struct env *env, void *arg)
 {
     (void)env;
-    source_request_send(client, arg);
+    kafka_request_send(client, arg);
 }
 
 /* Sends an empty request of this API. */
-static void run_request(int16_t api, struct source_request route)
+static void run_request(int16_t api, struct kafka_request route)
 {
     static const uint64_t empty[32];
     routed = route;
-    routed.call = (struct source_call){.api = api, .request = empty};
+    routed.call = (struct kafka_call){.api = api, .request = empty};
     routed.timeout_ms = 30000;
     routed.patient = true;
     routed.cb = on_request;
@@ -391,7 +391,7 @@ START_TEST(test_only_harmless_requests_are_repeated)
                 {API_INIT_PRODUCER_ID, 1, ERR_INVALID}};
     open_client(PROPERTIES("bootstrap.servers=source:9001,source:9002"));
     source.tamper = lose_five_responses;
-    run_request(rows[_i].api, (struct source_request){0});
+    run_request(rows[_i].api, (struct kafka_request){0});
     ck_assert_uint_eq(n_received, rows[_i].attempts);
     ck_assert_int_eq(routed.status, rows[_i].status);
     ck_assert_uint_eq(routed.n_lost, n_received - (routed.status == ERR_OK));
@@ -401,11 +401,11 @@ END_TEST
 START_TEST(test_a_hung_broker_gets_no_change)
 {
     open_client(PROPERTIES("bootstrap.servers=source:9009,source:9001"));
-    run_request(API_DELETE_ACLS, (struct source_request){0});
+    run_request(API_DELETE_ACLS, (struct kafka_request){0});
     ck_assert_int_eq(routed.error, KAFKA_NONE);
     sim_node_pause(source.node, sim_now_ns(sim) + 100 * SIM_S);
     sim_run_for(sim, SIM_S);
-    run_request(API_DELETE_ACLS, (struct source_request){0});
+    run_request(API_DELETE_ACLS, (struct kafka_request){0});
     ck_assert_int_eq(routed.error, KAFKA_NETWORK_EXCEPTION);
     ck_assert_uint_eq(routed.n_lost, 0);
 }
@@ -440,7 +440,7 @@ static int16_t moved_at_first(const void *response)
 
 START_TEST(test_follows_the_controller_and_a_coordinator)
 {
-    const struct source_request routes[] = {
+    const struct kafka_request routes[] = {
         {.coordinator = NULL},
         {.coordinator = &group_key, .error_of = moved_at_first}};
     open_client(PROPERTIES("client.id=test"));

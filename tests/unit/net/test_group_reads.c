@@ -3,8 +3,8 @@
 #include <check.h>
 #include <string.h>
 
-#include "admin/cluster_groups.h"
 #include "base/assert.h"
+#include "monitoring/cluster_groups.h"
 #include "schema/alter_share_group_offsets.h"
 #include "schema/apis.h"
 #include "schema/consumer_group_describe.h"
@@ -27,7 +27,7 @@
 /* Every so many groups, one is larger than a piece's memory reservation. */
 #define LARGE_EVERY 97
 #define LARGE_METADATA 4000
-#define SCRAPE_MS 2500 /* as in admin/gather.c */
+#define SCRAPE_MS 2500 /* as in monitoring/gather.c */
 
 static const char *const addresses[] = {"b0:9092", "b1:9092", "b2:9092"};
 static struct sim *sim;

@@ -87,7 +87,7 @@ int16_t share_link_acknowledge(struct share_link *l,
 
 void share_link_close(struct share_link *l)
 {
-    source_session_close(client_connect(l->cli), l->address);
+    kafka_session_close(client_connect(l->cli), l->address);
     for (int i = 0; i < l->n_topics; i++) {
         mem_free(l->topics[i].partitions);
     }

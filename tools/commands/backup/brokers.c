@@ -171,7 +171,7 @@ int16_t brokers_request(struct brokers *b, struct wire_str group,
     const struct codec_api *api = codec_api_find(x->api);
     brokers_advanced(b);
     do {
-        if (call_once(b, SOURCE_ANY_BROKER, group.n < 0 ? NULL : &group, x)) {
+        if (call_once(b, KAFKA_ANY_BROKER, group.n < 0 ? NULL : &group, x)) {
             int16_t error = KAFKA_NONE;
             codec_errors(api->response, x->response, x->version, note_error,
                          &error);

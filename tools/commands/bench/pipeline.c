@@ -90,7 +90,7 @@ bool pipeline_open(struct pipeline *p, const struct cli *cli,
     signal(SIGPIPE, SIG_IGN);
     client_normalize(address, key);
     if (client_request(&call, &in, &arena, &out)) {
-        s->socket = source_session_detach(client_connect(cli), key, &ops, s);
+        s->socket = kafka_session_detach(client_connect(cli), key, &ops, s);
     }
     arena_free(&arena);
     if (s->socket == NULL) {

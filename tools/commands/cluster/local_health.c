@@ -9,11 +9,11 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "admin/admin.h"
 #include "base/limits.h"
 #include "base/mem.h"
-#include "tools/server/config_load.h"
+#include "monitoring/admin_port.h"
 #include "tools/cli/output.h"
+#include "tools/server/config_load.h"
 
 #define ANSWER_S 3
 #define ANSWER_PIECE 4096

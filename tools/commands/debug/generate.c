@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "admin/alerts.h"
+#include "monitoring/alerts.h"
 
 const struct cli_option generate_options[] = {{0}};
 const char generate_alerts_more[] =

@@ -1,11 +1,11 @@
 /* `flotilla generate`: alert rules and a dashboard, built from the tables in
- * admin/ so that they match this release. */
+ * monitoring/ so that they match this release. */
 #ifndef TOOLS_COMMANDS_DEBUG_GENERATE_H
 #define TOOLS_COMMANDS_DEBUG_GENERATE_H
 
 #include <jansson.h>
 
-#include "admin/metrics.h"
+#include "monitoring/metrics.h"
 #include "tools/cli/cli.h"
 
 extern const struct cli_option generate_options[];

@@ -26,11 +26,11 @@ static bool has_members(rd_kafka_resp_err_t err)
 int group_call_fail(const struct cli *cli, const char *group, int16_t api,
                     int16_t error)
 {
-    const char *done = source_api_is_read(api)    ? "described"
+    const char *done = kafka_api_is_read(api)     ? "described"
                        : api == API_DELETE_GROUPS ? "deleted"
                                                   : "changed";
     char what[400];
-    if (!source_api_is_read(api) &&
+    if (!kafka_api_is_read(api) &&
         (client_lost_response() || coordinator_error_passes(error) ||
          client_is_timeout(error))) {
         snprintf(what, sizeof what, "group %.250s", group);

@@ -62,7 +62,7 @@ static bool describe_consumer_group(const struct cli *cli, const char *group,
         .n_group_ids = 1,
         .include_authorized_operations = true};
     struct consumer_group_describe_response out;
-    struct coordinator_call call = {.kind = SOURCE_GROUP,
+    struct coordinator_call call = {.kind = KAFKA_KEY_GROUP,
                                     .name = group,
                                     .api = API_CONSUMER_GROUP_DESCRIBE,
                                     .request = &in,
@@ -93,7 +93,7 @@ static bool describe_classic_group(const struct cli *cli, const char *group,
     const struct describe_groups_request in = {
         .groups = &name, .n_groups = 1, .include_authorized_operations = true};
     struct describe_groups_response out;
-    struct coordinator_call call = {.kind = SOURCE_GROUP,
+    struct coordinator_call call = {.kind = KAFKA_KEY_GROUP,
                                     .name = group,
                                     .api = API_DESCRIBE_GROUPS,
                                     .version = CLASSIC_VERSION,

@@ -1,5 +1,5 @@
 /* `flotilla group redrive`: reads a share group's dead-letter topic, and
- * redrives its records by the rules of link/client/redrive.h. */
+ * redrives its records by the rules of client/redrive.h. */
 #ifndef TOOLS_COMMANDS_GROUP_REDRIVE_H
 #define TOOLS_COMMANDS_GROUP_REDRIVE_H
 

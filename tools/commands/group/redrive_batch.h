@@ -1,9 +1,9 @@
-/* Performs the steps of link/client/redrive.h for the command line, and sums
+/* Performs the steps of client/redrive.h for the command line, and sums
  * their results. Blocking. */
 #ifndef TOOLS_COMMANDS_GROUP_REDRIVE_BATCH_H
 #define TOOLS_COMMANDS_GROUP_REDRIVE_BATCH_H
 
-#include "link/client/redrive.h"
+#include "client/redrive.h"
 #include "tools/client/client.h"
 #include "tools/commands/link/log_reader.h"
 

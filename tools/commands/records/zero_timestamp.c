@@ -128,7 +128,7 @@ int16_t zero_producer_send(struct zero_producer *z, const struct line_record *r,
             }
             return error;
         }
-    } while (routes_retry(&z->routes, SOURCE_ANY_BROKER));
+    } while (routes_retry(&z->routes, KAFKA_ANY_BROKER));
     z->n_sequences = 0;
     return KAFKA_REQUEST_TIMED_OUT;
 }

@@ -60,7 +60,7 @@ bool txn_request_state(const struct cli *cli, const char *id,
     struct wire_str name = wire_str_of(id);
     const struct describe_transactions_request in = {.transactional_ids = &name,
                                                      .n_transactional_ids = 1};
-    *call = (struct coordinator_call){.kind = SOURCE_TRANSACTION,
+    *call = (struct coordinator_call){.kind = KAFKA_KEY_TRANSACTION,
                                       .name = id,
                                       .api = API_DESCRIBE_TRANSACTIONS,
                                       .request = &in,

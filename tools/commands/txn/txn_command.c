@@ -282,7 +282,7 @@ static int fence(
 {
     struct init_producer_id_request in;
     struct init_producer_id_response out;
-    struct coordinator_call call = {.kind = SOURCE_TRANSACTION,
+    struct coordinator_call call = {.kind = KAFKA_KEY_TRANSACTION,
                                     .name = id,
                                     .api = API_INIT_PRODUCER_ID,
                                     .version = 4,
