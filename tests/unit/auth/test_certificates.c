@@ -1,7 +1,5 @@
 /* A simulated broker with a TLS listener. Its certificate is replaced while it
  * runs, and an invalid one is rejected. */
-#include <check.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/codec/codec.h"
@@ -10,6 +8,7 @@
 #include "schema/api_versions.h"
 #include "schema/apis.h"
 #include "schema/header.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/tls_client.h"
 #include "tests/unit/support/unit_broker.h"
 
@@ -162,8 +161,11 @@ static void expect_shown(const struct tls_pair *pair)
     tls_client_free(&c);
 }
 
+TEST_CASE("certificates", .timeout = 60);
+
 /* ---- tests --------------------------------------------------------------- */
-START_TEST(test_file__is_read_again_when_it_changes)
+
+TEST(test_file__is_read_again_when_it_changes)
 {
     begin();
     write_file("/own", pem_of(&first, &first));
@@ -182,9 +184,8 @@ START_TEST(test_file__is_read_again_when_it_changes)
         50);
     finish();
 }
-END_TEST
 
-START_TEST(test_file__a_bad_one_is_refused)
+TEST(test_file__a_bad_one_is_refused)
 {
     begin();
     write_file("/own", pem_of(&first, &first));
@@ -204,49 +205,8 @@ START_TEST(test_file__a_bad_one_is_refused)
     expect_shown(&second);
     finish();
 }
-END_TEST
 
-START_TEST(test_start__is_refused_without_a_good_one)
-{
-    begin();
-    if (_i == 1) {
-        write_file("/own", pem_of(&first, &second));
-    }
-    start();
-    ck_assert(!unit.ready);
-    ck_assert_msg(strstr(refusal, "Listener SSL") != NULL &&
-                      strstr(refusal, "/own") != NULL,
-                  "%s", refusal);
-    finish();
-}
-END_TEST
-
-/* Stops while handshakes and file polls are in progress. */
-START_TEST(test_stop__at_any_time)
-{
-    static struct tls_client c[4];
-    begin();
-    write_file("/own", pem_of(&first, &first));
-    start();
-    ck_assert_msg(unit.ready, "%s", refusal);
-    for (int i = 0; i < 4; i++) {
-        c[i] = (struct tls_client){.news = send_request};
-        sim_node_call(host, 0, call_connect, &c[i]);
-    }
-    sim_run_for(sim, (uint64_t)_i * SIM_MS / 4);
-    unit_broker_stop(&unit);
-    ck_assert(
-        sim_run_while_not(sim, unit_broker_is_stopped, &unit, 20 * SIM_S));
-    sim_run_for(sim, SIM_S);
-    for (int i = 0; i < 4; i++) {
-        tls_client_free(&c[i]);
-    }
-    unit.ready = false;
-    finish();
-}
-END_TEST
-
-START_TEST(test_directory__is_used_once_both_files_match)
+TEST(test_directory__is_used_once_both_files_match)
 {
     struct buffer chains[2] = {0}, keys[2] = {0};
     begin();
@@ -268,22 +228,41 @@ START_TEST(test_directory__is_used_once_both_files_match)
     expect_shown(&second);
     finish();
 }
-END_TEST
 
-int main(void)
+TEST(test_start__is_refused_without_a_good_one, 0, 2)
 {
-    Suite *s = suite_create("certificates");
-    TCase *t = tcase_create("certificates");
-    tcase_set_timeout(t, 60);
-    tcase_add_test(t, test_file__is_read_again_when_it_changes);
-    tcase_add_test(t, test_file__a_bad_one_is_refused);
-    tcase_add_test(t, test_directory__is_used_once_both_files_match);
-    tcase_add_loop_test(t, test_start__is_refused_without_a_good_one, 0, 2);
-    tcase_add_loop_test(t, test_stop__at_any_time, 0, 30);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+    begin();
+    if (_i == 1) {
+        write_file("/own", pem_of(&first, &second));
+    }
+    start();
+    ck_assert(!unit.ready);
+    ck_assert_msg(strstr(refusal, "Listener SSL") != NULL &&
+                      strstr(refusal, "/own") != NULL,
+                  "%s", refusal);
+    finish();
+}
+
+/* Stops while handshakes and file polls are in progress. */
+TEST(test_stop__at_any_time, 0, 30)
+{
+    static struct tls_client c[4];
+    begin();
+    write_file("/own", pem_of(&first, &first));
+    start();
+    ck_assert_msg(unit.ready, "%s", refusal);
+    for (int i = 0; i < 4; i++) {
+        c[i] = (struct tls_client){.news = send_request};
+        sim_node_call(host, 0, call_connect, &c[i]);
+    }
+    sim_run_for(sim, (uint64_t)_i * SIM_MS / 4);
+    unit_broker_stop(&unit);
+    ck_assert(
+        sim_run_while_not(sim, unit_broker_is_stopped, &unit, 20 * SIM_S));
+    sim_run_for(sim, SIM_S);
+    for (int i = 0; i < 4; i++) {
+        tls_client_free(&c[i]);
+    }
+    unit.ready = false;
+    finish();
 }

@@ -1,10 +1,10 @@
 /* GSSAPI logins with a fake Kerberos library. Its tokens are known words, and a
  * signed message has the prefix S. */
-#include <check.h>
 #include <string.h>
 
 #include "base/mem.h"
 #include "auth/kerberos/gssapi.h"
+#include "tests/unit/support/runner/test.h"
 
 struct gss_talk {
     bool calls, mutual;
@@ -54,7 +54,7 @@ bool gss_unwrap(struct gss_talk *t, const void *in, size_t size,
 
 #define AGREED "S\x01\x00\x00\x00"
 
-START_TEST(test_login__both_sides)
+TEST(test_login__both_sides)
 {
     for (int mutual = 0; mutual < 2; mutual++) {
         struct gss_talk a = {.calls = true, .mutual = mutual == 1};
@@ -77,10 +77,9 @@ START_TEST(test_login__both_sides)
         buffer_free(&heard);
     }
 }
-END_TEST
 
 /* Variations of the client's second and last messages, and their results. */
-START_TEST(test_login__messages)
+TEST(test_login__messages)
 {
     static const struct {
         const char *said[3];
@@ -110,10 +109,9 @@ START_TEST(test_login__messages)
         buffer_free(&out);
     }
 }
-END_TEST
 
 /* The client rejects a service that requires a security layer. */
-START_TEST(test_login__no_layer_alone)
+TEST(test_login__no_layer_alone)
 {
     struct gss_talk t = {.calls = true};
     struct gssapi g = {.talk = &t};
@@ -122,20 +120,4 @@ START_TEST(test_login__no_layer_alone)
     ck_assert_int_eq(gssapi_client_step(&g, "S\x06\x00\x10\x00", 5, &out),
                      GSS_FAILED);
     buffer_free(&out);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("gssapi");
-    TCase *t = tcase_create("gssapi");
-    tcase_add_test(t, test_login__both_sides);
-    tcase_add_test(t, test_login__messages);
-    tcase_add_test(t, test_login__no_layer_alone);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? 0 : 1;
 }

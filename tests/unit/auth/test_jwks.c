@@ -1,5 +1,4 @@
 /* Fetching JWK sets from a simulated provider that is down or slow. */
-#include <check.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -12,6 +11,7 @@
 #include "tests/sim/sim_env.h"
 #include "tests/sim/sim_http.h"
 #include "tests/unit/support/jwt_maker.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/tls_keys.h"
 
 #define URL "https://provider:8443/realms/a/keys?x=1"
@@ -153,7 +153,9 @@ static void finish(void)
     jwt_key_free(&key);
 }
 
-START_TEST(test_fetched)
+TEST_CASE("jwks", .timeout = 60);
+
+TEST(test_fetched)
 {
     begin();
     sim_run_for(sim, 3 * SIM_S);
@@ -175,7 +177,6 @@ START_TEST(test_fetched)
     jwt_key_free(&next);
     finish();
 }
-END_TEST
 
 struct waiter {
     struct jws_wait wait;
@@ -203,7 +204,7 @@ static void run_logins(struct waiter *all, int n)
     }
 }
 
-START_TEST(test_unknown_key__waits_for_one_fetch)
+TEST(test_unknown_key__waits_for_one_fetch)
 {
     struct jwt_key next = jwt_key_new("ES256", "two");
     struct jwt_key unknown = jwt_key_new("ES256", "three");
@@ -231,10 +232,9 @@ START_TEST(test_unknown_key__waits_for_one_fetch)
     jwt_key_free(&unknown);
     finish();
 }
-END_TEST
 
 /* A failing provider's responses leave the keys unchanged. */
-START_TEST(test_fetched__in_vain)
+TEST(test_fetched__in_vain)
 {
     begin();
     sim_run_for(sim, 3 * SIM_S);
@@ -248,7 +248,6 @@ START_TEST(test_fetched__in_vain)
     }
     finish(); /* possibly with a fetch in flight */
 }
-END_TEST
 
 static void count_errors(void *n, enum log_level level, const char *component,
                          const char *line)
@@ -257,7 +256,7 @@ static void count_errors(void *n, enum log_level level, const char *component,
     *(int *)n += level == LOG_ERROR;
 }
 
-START_TEST(test_fetched__trouble_is_told_once)
+TEST(test_fetched__trouble_is_told_once, 0, 2)
 {
     static int n;
     begin();
@@ -270,7 +269,6 @@ START_TEST(test_fetched__trouble_is_told_once)
     }
     finish();
 }
-END_TEST
 
 /* ---- URLs ---------------------------------------------------------------- */
 static const char *address(const char *url)
@@ -284,7 +282,7 @@ static const char *address(const char *url)
     return out;
 }
 
-START_TEST(test_urls)
+TEST(test_urls)
 {
     ck_assert_str_eq(address("https://a.b"), "a.b:443 ");
     ck_assert_str_eq(address("https://a.b/c?d"), "a.b:443 /c?d");
@@ -299,23 +297,4 @@ START_TEST(test_urls)
     ck_assert_ptr_null(address("https://me:secret@a/c"));
     ck_assert_ptr_null(address("https://a/c d"));
     ck_assert_ptr_null(address("https://a/c\r\nx: y"));
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("jwks");
-    TCase *t = tcase_create("jwks");
-    tcase_set_timeout(t, 60);
-    tcase_add_test(t, test_fetched);
-    tcase_add_test(t, test_unknown_key__waits_for_one_fetch);
-    tcase_add_test(t, test_fetched__in_vain);
-    tcase_add_loop_test(t, test_fetched__trouble_is_told_once, 0, 2);
-    tcase_add_test(t, test_urls);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_ENV);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed != 0;
 }

@@ -1,5 +1,4 @@
 /* OAUTHBEARER tokens: their signatures, their claims, and the SASL message. */
-#include <check.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -7,6 +6,7 @@
 #include "auth/oauth/jwt.h"
 #include "auth/oauth/oauthbearer.h"
 #include "tests/unit/support/jwt_maker.h"
+#include "tests/unit/support/runner/test.h"
 
 #define NOW_S INT64_C(1800000000)
 
@@ -76,7 +76,9 @@ static const char *says(const char *header, const char *claims)
 #define TIMES "\"iat\":1799999990,\"exp\":1800000600"
 #define GOOD "{\"sub\":\"alice\"," TIMES "}"
 
-START_TEST(test_algorithms)
+TEST_CASE("jwt", .timeout = 60, .setup = setup, .teardown = teardown);
+
+TEST(test_algorithms)
 {
     struct jwt_key keys[N_ALGORITHMS];
     char ids[N_ALGORITHMS][8];
@@ -108,10 +110,9 @@ START_TEST(test_algorithms)
         jwt_key_free(&keys[i]);
     }
 }
-END_TEST
 
 /* No header makes a token valid without the private key. */
-START_TEST(test_headers)
+TEST(test_headers)
 {
     ck_assert_str_eq(says(NULL, GOOD), "");
     ck_assert_str_eq(says("{\"alg\":\"ES256\"}", GOOD), "");
@@ -133,9 +134,8 @@ START_TEST(test_headers)
         "the token's header is invalid or unsupported (alg, kid or crit)");
     ck_assert_str_eq(says("[]", GOOD), "the token is not a signed JWT");
 }
-END_TEST
 
-START_TEST(test_claims)
+TEST(test_claims)
 {
     static const struct {
         const char *claims, *why; /* part of the reason; "": accepted */
@@ -170,9 +170,8 @@ START_TEST(test_claims)
                       "%s: %s", cases[i].claims, why);
     }
 }
-END_TEST
 
-START_TEST(test_expected)
+TEST(test_expected)
 {
     char audiences[] = "kafka, other", issuer[] = "https://id.example";
     char name[] = "preferred_username";
@@ -204,7 +203,6 @@ START_TEST(test_expected)
                      "");
     ck_assert_str_eq(token.user, "bob");
 }
-END_TEST
 
 /* The groups of a token with these further claims, with "|" after each, or the
  * reason for its rejection. */
@@ -225,7 +223,7 @@ static const char *groups_of(const char *claim, const char *more)
     return why[0] == '\0' ? text : why;
 }
 
-START_TEST(test_groups)
+TEST(test_groups)
 {
     static const struct {
         const char *claim, *more, *groups;
@@ -261,10 +259,9 @@ START_TEST(test_groups)
                       got);
     }
 }
-END_TEST
 
 /* Rejects tokens while there are no keys, and rejects malformed tokens. */
-START_TEST(test_no_tokens)
+TEST(test_no_tokens)
 {
     static const char *const texts[] = {"",    ".",    "..",     "...",
                                         "a.b", "a.b.", "{}.{}.", "e30.e30.e30"};
@@ -280,7 +277,6 @@ START_TEST(test_no_tokens)
     }
     buffer_free(&b);
 }
-END_TEST
 
 static const char *unread(const char *json)
 {
@@ -291,7 +287,7 @@ static const char *unread(const char *json)
     return keys == NULL ? why : NULL;
 }
 
-START_TEST(test_keys__that_are_none)
+TEST(test_keys__that_are_none)
 {
     ck_assert_str_eq(unread("nonsense"), "the content is not JSON");
     ck_assert_str_eq(unread("{}"),
@@ -320,7 +316,6 @@ START_TEST(test_keys__that_are_none)
     ck_assert_str_eq(unread(whole), "the key set has no supported signing key");
     buffer_free(&b);
 }
-END_TEST
 
 /* ---- the message --------------------------------------------------------- */
 static struct oauthbearer shown;
@@ -330,7 +325,7 @@ static bool reads(const char *message)
     return oauthbearer_read(message, strlen(message), &shown);
 }
 
-START_TEST(test_message)
+TEST(test_message)
 {
     ck_assert(
         reads("n,,\x01"
@@ -386,27 +381,4 @@ START_TEST(test_message)
     for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
         ck_assert_msg(!reads(wrong[i]), "%zu: %s", i, wrong[i]);
     }
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("jwt");
-    TCase *t = tcase_create("jwt");
-    tcase_add_checked_fixture(t, setup, teardown);
-    tcase_set_timeout(t, 60);
-    tcase_add_test(t, test_algorithms);
-    tcase_add_test(t, test_headers);
-    tcase_add_test(t, test_claims);
-    tcase_add_test(t, test_expected);
-    tcase_add_test(t, test_groups);
-    tcase_add_test(t, test_no_tokens);
-    tcase_add_test(t, test_keys__that_are_none);
-    tcase_add_test(t, test_message);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_ENV);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed != 0;
 }

@@ -1,12 +1,14 @@
 /* Maps Kerberos principals to users. The expected results come from Kafka
  * 4.3.1's KerberosShortNamer. */
-#include <check.h>
 #include <string.h>
 
 #include "base/mem.h"
 #include "auth/principal/kerberos_names.h"
+#include "tests/unit/support/runner/test.h"
 
-START_TEST(test_rules__names)
+TEST_CASE("names");
+
+TEST(test_rules__names)
 {
     static const struct {
         const char *rules, *principal, *user; /* NULL user: no mapping */
@@ -56,9 +58,8 @@ START_TEST(test_rules__names)
         kerberos_names_free(r);
     }
 }
-END_TEST
 
-START_TEST(test_rules__invalid)
+TEST(test_rules__invalid)
 {
     static const struct {
         const char *rules, *why;
@@ -90,19 +91,4 @@ START_TEST(test_rules__invalid)
                       cases[i].rules, why);
         kerberos_names_free(r);
     }
-}
-END_TEST
-
-int main(void)
-{
-    TCase *t = tcase_create("names");
-    tcase_add_test(t, test_rules__names);
-    tcase_add_test(t, test_rules__invalid);
-    Suite *s = suite_create("kerberos_names");
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? 0 : 1;
 }

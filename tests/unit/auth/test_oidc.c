@@ -1,5 +1,4 @@
 /* The messages, cookies and settings of the console's OpenID Connect login. */
-#include <check.h>
 #include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -7,6 +6,7 @@
 #include "auth/oauth/oidc_cookie.h"
 #include "auth/oauth/oidc_provider.h"
 #include "tests/unit/support/jwt_maker.h"
+#include "tests/unit/support/runner/test.h"
 
 #define NOW_MS INT64_C(1900000000000)
 #define ISSUER "https://id.example/realm"
@@ -99,7 +99,9 @@ static const struct change configurations[] = {
     {"console.oidc.group.claim.name=x", "Unknown key"},
 };
 
-START_TEST(test_settings__are_checked)
+TEST_CASE("oidc", .timeout = 60, .setup = set_up, .teardown = tear_down);
+
+TEST(test_settings__are_checked, 0, N(configurations))
 {
     char why[1024] = "";
     struct broker_config *c = broker_config_new();
@@ -121,7 +123,7 @@ START_TEST(test_settings__are_checked)
     broker_config_free(c);
 }
 
-START_TEST(test_origin__needs_scheme_host_and_port)
+TEST(test_origin__needs_scheme_host_and_port)
 {
     ck_assert(oidc_is_same_origin(settings.console_url, "https://F.example"));
     ck_assert(
@@ -149,7 +151,7 @@ static const struct change documents[] = {
     {"{'authorization_endpoint':'https://id.example/\\r\\n'}", "https"},
 };
 
-START_TEST(test_discovery__is_checked)
+TEST(test_discovery__is_checked, 0, N(documents))
 {
     struct oidc_endpoints e = {0};
     const char *json =
@@ -173,7 +175,7 @@ static const struct oidc_login known_login = {
     "redirect_uri=https%3A%2F%2Ff.example%2Fk%2Fv1%2Fsession%2Foidc%" \
     "2Fcallback"
 
-START_TEST(test_authorization_url__has_pkce_and_keeps_the_query)
+TEST(test_authorization_url__has_pkce_and_keeps_the_query)
 {
     const struct oidc_endpoints e = {.authorization = "https://id/a?p=1"};
     ck_assert_str_eq(
@@ -193,7 +195,7 @@ static const char *callback(bool sends_issuer, struct oidc_callback c)
     return oidc_callback_check(&settings, &e, &c, &arena);
 }
 
-START_TEST(test_callback__is_checked)
+TEST(test_callback__is_checked)
 {
     typedef struct oidc_callback cb;
     assert_reason(callback(false, (cb){.code = "c"}), NULL);
@@ -206,7 +208,7 @@ START_TEST(test_callback__is_checked)
     assert_reason(callback(false, (cb){.error = "text"}), "nonstandard");
 }
 
-START_TEST(test_token_request__authenticates_in_one_way)
+TEST(test_token_request__authenticates_in_one_way)
 {
     const char *form = arena_printf(
         &arena, "grant_type=authorization_code&code=a%%26b&%s&code_verifier=%s",
@@ -252,7 +254,7 @@ static const struct change tokens[] = {
     {"{'groups':null,'_claim_names':{'groups':'src1'}}", "groups"},
 };
 
-START_TEST(test_id_token__is_checked)
+TEST(test_id_token__is_checked, 0, N(tokens))
 {
     struct jwt_key signer = jwt_key_new("ES256", "one");
     struct buffer set = {0}, text = {0};
@@ -289,7 +291,8 @@ START_TEST(test_id_token__is_checked)
 }
 
 /* ---- cookies ------------------------------------------------------------- */
-START_TEST(test_login_cookie__binds_state_time_and_settings)
+
+TEST(test_login_cookie__binds_state_time_and_settings)
 {
     const uint8_t random[OIDC_SECRET_SIZE] = {1};
     struct oidc_login a = {.return_to = "#/topics"}, b;
@@ -317,7 +320,7 @@ static const char *group(int i)
     return arena_printf(&arena, "team-%d", i);
 }
 
-START_TEST(test_session_cookie__notices_dropped_groups_and_changes)
+TEST(test_session_cookie__notices_dropped_groups_and_changes)
 {
     struct buffer all = {0};
     struct oidc_session written, read;
@@ -376,7 +379,7 @@ static bool try_login(const char *path, uint64_t ms, bool succeeds)
 }
 
 /* A sender fails every millisecond, and varies what it can. */
-START_TEST(test_failed_logins__cost_only_their_sender)
+TEST(test_failed_logins__cost_only_their_sender, 0, 6)
 {
     static const struct {
         const char *before, *after, *other;
@@ -399,28 +402,4 @@ START_TEST(test_failed_logins__cost_only_their_sender)
         ck_assert(try_login(cases[_i].other, ms, true));
     }
     ck_assert_int_eq(n, cases[_i].budgets * each);
-}
-
-int main(void)
-{
-    Suite *s = suite_create("oidc");
-    TCase *tc = tcase_create("oidc");
-    tcase_set_timeout(tc, 60);
-    tcase_add_checked_fixture(tc, set_up, tear_down);
-    tcase_add_loop_test(tc, test_settings__are_checked, 0, N(configurations));
-    tcase_add_test(tc, test_origin__needs_scheme_host_and_port);
-    tcase_add_loop_test(tc, test_discovery__is_checked, 0, N(documents));
-    tcase_add_test(tc, test_authorization_url__has_pkce_and_keeps_the_query);
-    tcase_add_test(tc, test_callback__is_checked);
-    tcase_add_test(tc, test_token_request__authenticates_in_one_way);
-    tcase_add_loop_test(tc, test_id_token__is_checked, 0, N(tokens));
-    tcase_add_test(tc, test_login_cookie__binds_state_time_and_settings);
-    tcase_add_test(tc, test_session_cookie__notices_dropped_groups_and_changes);
-    tcase_add_loop_test(tc, test_failed_logins__cost_only_their_sender, 0, 6);
-    suite_add_tcase(s, tc);
-    SRunner *runner = srunner_create(s);
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

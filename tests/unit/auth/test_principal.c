@@ -1,14 +1,13 @@
 /* Maps certificate subjects to users by Kafka's rules. */
-#include <check.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/mem.h"
 #include "auth/principal/principal.h"
+#include "tests/unit/support/runner/test.h"
 
 #define NAMES "CN=Duke,OU=ServiceUsers,O=Org,C=US"
 
-START_TEST(test_rules__names)
+TEST(test_rules__names)
 {
     static const struct {
         const char *rules, *names, *user; /* NULL user: no mapping */
@@ -54,9 +53,8 @@ START_TEST(test_rules__names)
         principal_rules_free(r);
     }
 }
-END_TEST
 
-START_TEST(test_rules__invalid)
+TEST(test_rules__invalid)
 {
     static const char *const cases[] = {
         "default",         "DEFAULTS",    "RULE:a",
@@ -72,19 +70,4 @@ START_TEST(test_rules__invalid)
                       "%s", cases[i]);
         ck_assert_ptr_nonnull(strstr(why, "Invalid rule"));
     }
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("principal");
-    TCase *t = tcase_create("principal");
-    tcase_add_test(t, test_rules__names);
-    tcase_add_test(t, test_rules__invalid);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? 0 : 1;
 }

@@ -1,8 +1,6 @@
 /* SASL logins to a simulated broker over TLS: the requests that are allowed
  * before and after, and creating and deleting users. */
-#include <check.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/mem.h"
@@ -23,6 +21,7 @@
 #include "schema/sasl_handshake.h"
 #include "tests/unit/support/jwt_maker.h"
 #include "tests/unit/support/leaks.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/tls_client.h"
 #include "tests/unit/support/unit_broker.h"
 #include "auth/scram_client.h"
@@ -262,402 +261,7 @@ static void log_in_admin(void)
                      KAFKA_NONE);
 }
 
-START_TEST(test_login__comes_before_anything_else)
-{
-    struct api_versions_request q;
-    struct api_versions_response a;
-    begin();
-    api_versions_request_init(&q);
-    ck_assert(send_request(API_API_VERSIONS, 0, &q, &a));
-    ck_assert(!is_in());
-    leave();
-    connect_client();
-    ck_assert_int_eq(choose("PLAIN", 1), KAFKA_NONE);
-    ck_assert(!is_in());
-    leave();
-    connect_client();
-    ck_assert_int_eq(choose("GSSAPI", 1), KAFKA_UNSUPPORTED_SASL_MECHANISM);
-    sim_run_for(sim, SIM_S);
-    ck_assert(client.ended);
-    finish();
-}
-END_TEST
-
-/* A client cannot stay connected forever by sending only pre-login requests. */
-START_TEST(test_login__has_its_time)
-{
-    struct api_versions_request q;
-    struct api_versions_response a;
-    int asked = 0;
-    begin();
-    api_versions_request_init(&q);
-    while (!client.ended && asked < 20) {
-        ck_assert(send_request(API_API_VERSIONS, 0, &q, &a));
-        sim_run_for(sim, 5 * SIM_S);
-        asked++;
-    }
-    ck_assert_int_eq(asked, LIMIT_LOGIN_MS / 5000 + 1);
-    log_in_admin();
-    sim_run_for(sim, 2 * LIMIT_LOGIN_MS * SIM_MS);
-    ck_assert(is_in());
-    finish();
-}
-END_TEST
-
-START_TEST(test_login__by_plain)
-{
-    begin();
-    ck_assert_int_eq(choose("PLAIN", 1), KAFKA_NONE);
-    ck_assert_int_eq(send_message(ADMIN, sizeof ADMIN - 1).error_code,
-                     KAFKA_NONE);
-    ck_assert(is_in());
-    ck_assert_int_eq(choose("PLAIN", 1), KAFKA_ILLEGAL_SASL_STATE);
-    ck_assert(is_in());
-    leave();
-    connect_client();
-    ck_assert_int_eq(choose("PLAIN", 1), KAFKA_NONE);
-    ck_assert_int_eq(send_message("\0other\0sesame", 13).error_code,
-                     KAFKA_SASL_AUTHENTICATION_FAILED);
-    leave();
-    connect_client();
-    ck_assert_int_eq(choose("PLAIN", 1), KAFKA_NONE);
-    struct sasl_authenticate_response a = send_message("\0admin\0other", 12);
-    ck_assert_int_eq(a.error_code, KAFKA_SASL_AUTHENTICATION_FAILED);
-    ck_assert_int_gt(a.error_message.n, 20);
-    sim_run_for(sim, SIM_S);
-    ck_assert(client.ended);
-    finish();
-}
-END_TEST
-
-/* SASL messages without request headers, as sent by clients before Kafka 1.0
- * and by kafka-python 2.0. */
-START_TEST(test_login__without_headers)
-{
-    static const uint8_t right[] = "\0\0\0\x0d" ADMIN;
-    static const uint8_t wrong[] = "\0\0\0\x0d\0admin\0sesamE";
-    /* The login, followed by ApiVersions v0 with correlation id 7. */
-    static const uint8_t both[] =
-        "\0\0\0\x0d" ADMIN "\0\0\0\x0a\0\x12\0\0\0\0\0\x07\xff\xff";
-    struct wire_reader r;
-    begin();
-    ck_assert_int_eq(choose("PLAIN", 0), KAFKA_NONE);
-    struct sending s = {right, sizeof right - 1};
-    sim_node_call(host, 0, call_send, &s);
-    ck_assert(await(&r));
-    ck_assert_uint_eq(wire_left(&r), 0);
-    ck_assert(is_in());
-    leave();
-    connect_client();
-    ck_assert_int_eq(choose("PLAIN", 0), KAFKA_NONE);
-    s = (struct sending){wrong, sizeof wrong - 1};
-    sim_node_call(host, 0, call_send, &s);
-    ck_assert(!await(&r));
-    /* The request after the last SASL message has a header again. */
-    leave();
-    connect_client();
-    ck_assert_int_eq(choose("PLAIN", 0), KAFKA_NONE);
-    s = (struct sending){both, sizeof both - 1};
-    sim_node_call(host, 0, call_send, &s);
-    sim_run_for(sim, SIM_S);
-    wire_reader_init(&r, client.in.data, client.in.size);
-    ck_assert_int_eq(wire_read_i32(&r), 0);
-    ck_assert_int_eq(wire_read_i32(&r), (int32_t)client.in.size - 8);
-    ck_assert_int_eq(wire_read_i32(&r), 7);
-    buffer_clear(&client.in);
-    ck_assert(is_in());
-    finish();
-}
-END_TEST
-
-static int16_t alter(const char *user, const char *password, int iterations)
-{
-    struct alter_user_scram_credentials_request q;
-    struct alter_user_scram_credentials_response a;
-    uint8_t salted[DIGEST_MAX];
-    struct alter_user_scram_credentials_request_upsertion set = {
-        .name = wire_str_of(user),
-        .mechanism = SCRAM_SHA_512,
-        .iterations = iterations,
-        .salt = {(const uint8_t *)"salt", 4},
-        .salted_password = {salted, 64}};
-    struct alter_user_scram_credentials_request_deletion delete = {
-        .name = wire_str_of(user), .mechanism = SCRAM_SHA_512};
-    alter_user_scram_credentials_request_init(&q);
-    if (password != NULL) {
-        digest_password(DIGEST_SHA512, password, strlen(password), "salt", 4,
-                        iterations, salted);
-        q.upsertions = &set;
-        q.n_upsertions = 1;
-    } else {
-        q.deletions = &delete;
-        q.n_deletions = 1;
-    }
-    ck_assert(send_request(API_ALTER_USER_SCRAM_CREDENTIALS, 0, &q, &a));
-    ck_assert_int_eq(a.n_results, 1);
-    return a.results[0].error_code;
-}
-
-static int described(void)
-{
-    struct describe_user_scram_credentials_request q;
-    struct describe_user_scram_credentials_response a;
-    describe_user_scram_credentials_request_init(&q);
-    q.n_users = -1;
-    ck_assert(send_request(API_DESCRIBE_USER_SCRAM_CREDENTIALS, 0, &q, &a));
-    ck_assert_int_le(a.n_results, 1);
-    return a.n_results == 0 ? 0 : a.results[0].credential_infos[0].iterations;
-}
-
-static int16_t try_scram(const char *user, const char *password)
-{
-    leave();
-    connect_client();
-    int16_t e = scram(SCRAM_SHA_512, user, password);
-    ck_assert(is_in() == (e == KAFKA_NONE));
-    return e;
-}
-
-START_TEST(test_login__by_scram)
-{
-    leaks_ignore_in_this_test();
-    static const char name[] = "bob, the =st";
-    begin();
-    log_in_admin();
-    ck_assert_int_eq(described(), 0);
-    ck_assert_int_eq(alter(name, "one", 4095), KAFKA_UNACCEPTABLE_CREDENTIAL);
-    ck_assert_int_eq(alter(name, "one", 16385), KAFKA_UNACCEPTABLE_CREDENTIAL);
-    ck_assert_int_eq(alter("", "one", 4096), KAFKA_UNACCEPTABLE_CREDENTIAL);
-    ck_assert_int_eq(alter(name, NULL, 0), KAFKA_RESOURCE_NOT_FOUND);
-    ck_assert_int_eq(alter(name, "one", 4097), KAFKA_NONE);
-    ck_assert_int_eq(described(), 4097);
-    ck_assert_int_eq(try_scram(name, "one"), KAFKA_NONE);
-    ck_assert_int_eq(try_scram(name, "two"), KAFKA_SASL_AUTHENTICATION_FAILED);
-    ck_assert_int_eq(try_scram("x", "one"), KAFKA_SASL_AUTHENTICATION_FAILED);
-    log_in_admin();
-    ck_assert_int_eq(alter(name, "two", 4096), KAFKA_NONE);
-    ck_assert_int_eq(try_scram(name, "one"), KAFKA_SASL_AUTHENTICATION_FAILED);
-    ck_assert_int_eq(try_scram(name, "two"), KAFKA_NONE);
-    /* stored credentials survive a restart */
-    leave();
-    sim_node_crash(unit.node, SIM_DROP_ALL);
-    unit.ready = false;
-    sim_node_restart(unit.node);
-    ck_assert(sim_run_while_not(sim, unit_broker_is_ready, &unit, 20 * SIM_S));
-    connect_client();
-    ck_assert_int_eq(try_scram(name, "two"), KAFKA_NONE);
-    log_in_admin();
-    ck_assert_int_eq(alter(name, NULL, 0), KAFKA_NONE);
-    ck_assert_int_eq(described(), 0);
-    ck_assert_int_eq(try_scram(name, "two"), KAFKA_SASL_AUTHENTICATION_FAILED);
-    finish();
-}
-END_TEST
-
-/* The password arrives in time, and its check ends after the deadline. */
-START_TEST(test_login__may_wait_for_a_busy_worker)
-{
-    struct api_versions_request q;
-    struct api_versions_response a;
-    static const char bob[] = "\0bob\0one";
-    begin();
-    log_in_admin();
-    ck_assert_int_eq(alter("bob", "one", 4096), KAFKA_NONE);
-    leave();
-    connect_client();
-    api_versions_request_init(&q);
-    for (int i = 0; i < 4; i++) {
-        ck_assert(send_request(API_API_VERSIONS, 0, &q, &a));
-        sim_run_for(sim, (LIMIT_LOGIN_MS - 2000) / 4 * SIM_MS);
-    }
-    ck_assert_int_eq(choose("PLAIN", 1), KAFKA_NONE);
-    sim_disk_stall(unit.node, sim_now_ns(sim) + 4 * SIM_S);
-    ck_assert_int_eq(send_message(bob, sizeof bob - 1).error_code, KAFKA_NONE);
-    finish();
-}
-END_TEST
-
-/* The salt and iterations in the broker's challenge for `user`. */
-static void expect_salt(const char *user, char *out, size_t size)
-{
-    char first[64];
-    leave();
-    connect_client();
-    ck_assert_int_eq(choose("SCRAM-SHA-512", 1), KAFKA_NONE);
-    int n = snprintf(first, sizeof first, "n,,n=%s,r=x", user);
-    struct sasl_authenticate_response a = send_message(first, (size_t)n);
-    ck_assert_int_eq(a.error_code, KAFKA_NONE);
-    const char *salt = memmem(a.auth_bytes.p, (size_t)a.auth_bytes.n, ",s=", 3);
-    ck_assert_ptr_nonnull(salt);
-    snprintf(out, size, "%.*s",
-             (int)((const char *)a.auth_bytes.p + a.auth_bytes.n - salt), salt);
-}
-
-/* Fake salts are stable and depend on a secret. Their iteration counts are
- * those of real users. */
-START_TEST(test_login__unknown_users_look_like_others)
-{
-    char salt[512], again[512], guess[512], text[BASE64_SIZE(SCRAM_SALT_MAX)];
-    begin();
-    log_in_admin();
-    ck_assert_int_eq(alter("bob", "one", 8192), KAFKA_NONE);
-    expect_salt("eve", salt, sizeof salt);
-    ck_assert_ptr_nonnull(strstr(salt, ",i=8192"));
-    const struct image *image = broker_shard(unit.broker, 0)->image;
-    const struct image_broker *const *brokers;
-    ck_assert_int_eq(image_brokers(image, &brokers), 1);
-    const struct uuid *const told[] = {&brokers[0]->directory,
-                                       image_cluster_id(image)};
-    for (int i = 0; i < 2; i++) {
-        struct scram_credential c;
-        scram_credential_fake(&c, SCRAM_SHA_512, "eve", 8192, told[i],
-                              sizeof *told[i]);
-        base64_write(c.salt, c.salt_size, text);
-        snprintf(guess, sizeof guess, ",s=%s,i=8192", text);
-        ck_assert_str_ne(guess, salt);
-    }
-    log_in_admin();
-    ck_assert_int_eq(alter("carol", "one", 8192), KAFKA_NONE);
-    expect_salt("eve", again, sizeof again);
-    ck_assert_str_eq(salt, again);
-    log_in_admin();
-    ck_assert_int_eq(alter("bob", NULL, 0), KAFKA_NONE);
-    ck_assert_int_eq(described(), 8192); /* only carol remains */
-    ck_assert_int_eq(alter("", NULL, 0), KAFKA_UNACCEPTABLE_CREDENTIAL);
-    expect_salt("eve", again, sizeof again);
-    ck_assert_str_eq(salt, again);
-    finish();
-}
-END_TEST
-
-/* ---- tokens and session expiry ------------------------------------------- */
-/* Authenticates with a token for `user`, signed by `by` and valid for
- * `seconds`. */
-static struct sasl_authenticate_response show(const struct jwt_key *by,
-                                              const char *user, int seconds)
-{
-    char claims[200];
-    struct buffer b = {0};
-    long long now = env_wall_ms(sim_env(host, 0)) / 1000;
-    snprintf(claims, sizeof claims,
-             "{\"sub\":\"%s\",\"iat\":%lld,\"exp\":%lld}", user, now - 1,
-             now + seconds);
-    buffer_append(&b,
-                  "n,,\x01"
-                  "auth=Bearer ",
-                  16);
-    jwt_put_token(&b, by, NULL, claims);
-    buffer_append(&b, "\x01\x01", 2);
-    struct sasl_authenticate_response a = send_message(b.data, b.size);
-    buffer_free(&b);
-    return a;
-}
-
-START_TEST(test_login__by_token)
-{
-    begin();
-    ck_assert_int_eq(choose("OAUTHBEARER", 1), KAFKA_NONE);
-    struct sasl_authenticate_response a = show(&issuer, "alice", 600);
-    ck_assert_int_eq(a.error_code, KAFKA_NONE);
-    ck_assert_int_eq(a.auth_bytes.n, 0);
-    ck_assert_int_gt(a.session_lifetime_ms, 598000);
-    ck_assert_int_le(a.session_lifetime_ms, 600000);
-    ck_assert(is_in());
-    /* an invalid token gets an error challenge, and is then rejected */
-    struct jwt_key other = jwt_key_new("ES256", "one");
-    leave();
-    connect_client();
-    ck_assert_int_eq(choose("OAUTHBEARER", 1), KAFKA_NONE);
-    a = show(&other, "alice", 600);
-    ck_assert_int_eq(a.error_code, KAFKA_NONE);
-    ck_assert(a.auth_bytes.n > 0 &&
-              memmem(a.auth_bytes.p, (size_t)a.auth_bytes.n, "invalid_token",
-                     13) != NULL);
-    a = send_message("\x01", 1);
-    ck_assert_int_eq(a.error_code, KAFKA_SASL_AUTHENTICATION_FAILED);
-    ck_assert(wire_str_is(a.error_message, "{\"status\":\"invalid_token\"}"));
-    /* a newly published key is accepted without a restart */
-    sim_node_call(unit.node, 0, call_publish, &other);
-    sim_run_for(sim, 3 * SIM_S);
-    leave();
-    connect_client();
-    ck_assert_int_eq(choose("OAUTHBEARER", 1), KAFKA_NONE);
-    ck_assert_int_eq(show(&other, "bob", 600).error_code, KAFKA_NONE);
-    ck_assert(is_in());
-    jwt_key_free(&other);
-    finish();
-}
-END_TEST
-
-/* Keycloak signs with a new key from the moment that it publishes it. */
-START_TEST(test_login__waits_for_a_new_key)
-{
-    struct jwt_key next = jwt_key_new("ES256", "next");
-    begin();
-    ck_assert_int_eq(choose("OAUTHBEARER", 1), KAFKA_NONE);
-    ck_assert_int_gt(show(&next, "alice", 600).auth_bytes.n, 0);
-    leave();
-    connect_client();
-    ck_assert_int_eq(choose("OAUTHBEARER", 1), KAFKA_NONE);
-    sim_node_call(unit.node, 0, call_publish, &next);
-    ck_assert_int_eq(show(&next, "alice", 600).auth_bytes.n, 0);
-    ck_assert(is_in());
-    jwt_key_free(&next);
-    finish();
-}
-END_TEST
-
-/* A client must reauthenticate before its token expires, or is no longer
- * served. */
-START_TEST(test_login__ends_with_its_token)
-{
-    begin();
-    ck_assert_int_eq(choose("OAUTHBEARER", 1), KAFKA_NONE);
-    ck_assert_int_eq(show(&issuer, "alice", 20).error_code, KAFKA_NONE);
-    ck_assert_int_eq(choose("OAUTHBEARER", 1), KAFKA_NONE);
-    ck_assert_int_eq(show(&issuer, "alice", 20).error_code, KAFKA_NONE);
-    /* A client may not reauthenticate twice within a second. */
-    ck_assert_int_eq(choose("OAUTHBEARER", 1), KAFKA_ILLEGAL_SASL_STATE);
-    sim_run_for(sim, 15 * SIM_S);
-    ck_assert(is_in());
-    ck_assert_int_eq(choose("OAUTHBEARER", 1), KAFKA_NONE);
-    ck_assert_int_eq(show(&issuer, "alice", 40).error_code, KAFKA_NONE);
-    sim_run_for(sim, 30 * SIM_S);
-    ck_assert(is_in());
-    sim_run_for(sim, 15 * SIM_S);
-    ck_assert(!is_in());
-    /* reauthentication cannot change the user */
-    leave();
-    connect_client();
-    ck_assert_int_eq(choose("OAUTHBEARER", 1), KAFKA_NONE);
-    ck_assert_int_eq(show(&issuer, "alice", 20).error_code, KAFKA_NONE);
-    sim_run_for(sim, 5 * SIM_S);
-    ck_assert_int_eq(choose("OAUTHBEARER", 1), KAFKA_NONE);
-    ck_assert_int_eq(show(&issuer, "bob", 20).error_code,
-                     KAFKA_SASL_AUTHENTICATION_FAILED);
-    ck_assert(!is_in());
-    finish();
-}
-END_TEST
-
-START_TEST(test_login__has_to_come_again)
-{
-    again_ms = 10000;
-    begin();
-    ck_assert_int_eq(choose("PLAIN", 1), KAFKA_NONE);
-    struct sasl_authenticate_response a = send_message(ADMIN, sizeof ADMIN - 1);
-    ck_assert_int_eq(a.session_lifetime_ms, 10000);
-    sim_run_for(sim, 8 * SIM_S);
-    ck_assert_int_eq(choose("PLAIN", 1), KAFKA_NONE);
-    a = send_message(ADMIN, sizeof ADMIN - 1);
-    ck_assert_int_eq(a.error_code, KAFKA_NONE);
-    sim_run_for(sim, 8 * SIM_S);
-    ck_assert(is_in());
-    sim_run_for(sim, 4 * SIM_S);
-    ck_assert(!is_in());
-    finish();
-}
-END_TEST
+TEST_CASE("sasl", .timeout = 60);
 
 /* ---- delegation tokens --------------------------------------------------- */
 /* Logs in by SCRAM, with a delegation token's id and secret. */
@@ -720,7 +324,7 @@ static int delegated(void)
     return a.error_code == KAFKA_NONE ? a.n_tokens : -a.error_code;
 }
 
-START_TEST(test_delegation)
+TEST(test_delegation)
 {
     begin();
     log_in_admin();
@@ -770,7 +374,6 @@ START_TEST(test_delegation)
     ck_assert_int_eq(delegated(), 0);
     finish();
 }
-END_TEST
 
 static void restart_with(const char *properties)
 {
@@ -785,7 +388,7 @@ static void restart_with(const char *properties)
 
 /* Changing the secret key invalidates all tokens, because a leaked key reveals
  * every token's password. */
-START_TEST(test_delegation__ends_with_its_key)
+TEST(test_delegation__ends_with_its_key)
 {
     leaks_ignore_in_this_test();
     begin();
@@ -801,10 +404,395 @@ START_TEST(test_delegation__ends_with_its_key)
     ck_assert_int_eq(by_delegation(a.token_id, a.hmac), KAFKA_NONE);
     finish();
 }
-END_TEST
+
+/* ---- tokens and session expiry ------------------------------------------- */
+/* Authenticates with a token for `user`, signed by `by` and valid for
+ * `seconds`. */
+static struct sasl_authenticate_response show(const struct jwt_key *by,
+                                              const char *user, int seconds)
+{
+    char claims[200];
+    struct buffer b = {0};
+    long long now = env_wall_ms(sim_env(host, 0)) / 1000;
+    snprintf(claims, sizeof claims,
+             "{\"sub\":\"%s\",\"iat\":%lld,\"exp\":%lld}", user, now - 1,
+             now + seconds);
+    buffer_append(&b,
+                  "n,,\x01"
+                  "auth=Bearer ",
+                  16);
+    jwt_put_token(&b, by, NULL, claims);
+    buffer_append(&b, "\x01\x01", 2);
+    struct sasl_authenticate_response a = send_message(b.data, b.size);
+    buffer_free(&b);
+    return a;
+}
+
+TEST(test_login__by_token)
+{
+    begin();
+    ck_assert_int_eq(choose("OAUTHBEARER", 1), KAFKA_NONE);
+    struct sasl_authenticate_response a = show(&issuer, "alice", 600);
+    ck_assert_int_eq(a.error_code, KAFKA_NONE);
+    ck_assert_int_eq(a.auth_bytes.n, 0);
+    ck_assert_int_gt(a.session_lifetime_ms, 598000);
+    ck_assert_int_le(a.session_lifetime_ms, 600000);
+    ck_assert(is_in());
+    /* an invalid token gets an error challenge, and is then rejected */
+    struct jwt_key other = jwt_key_new("ES256", "one");
+    leave();
+    connect_client();
+    ck_assert_int_eq(choose("OAUTHBEARER", 1), KAFKA_NONE);
+    a = show(&other, "alice", 600);
+    ck_assert_int_eq(a.error_code, KAFKA_NONE);
+    ck_assert(a.auth_bytes.n > 0 &&
+              memmem(a.auth_bytes.p, (size_t)a.auth_bytes.n, "invalid_token",
+                     13) != NULL);
+    a = send_message("\x01", 1);
+    ck_assert_int_eq(a.error_code, KAFKA_SASL_AUTHENTICATION_FAILED);
+    ck_assert(wire_str_is(a.error_message, "{\"status\":\"invalid_token\"}"));
+    /* a newly published key is accepted without a restart */
+    sim_node_call(unit.node, 0, call_publish, &other);
+    sim_run_for(sim, 3 * SIM_S);
+    leave();
+    connect_client();
+    ck_assert_int_eq(choose("OAUTHBEARER", 1), KAFKA_NONE);
+    ck_assert_int_eq(show(&other, "bob", 600).error_code, KAFKA_NONE);
+    ck_assert(is_in());
+    jwt_key_free(&other);
+    finish();
+}
+
+/* Keycloak signs with a new key from the moment that it publishes it. */
+TEST(test_login__waits_for_a_new_key)
+{
+    struct jwt_key next = jwt_key_new("ES256", "next");
+    begin();
+    ck_assert_int_eq(choose("OAUTHBEARER", 1), KAFKA_NONE);
+    ck_assert_int_gt(show(&next, "alice", 600).auth_bytes.n, 0);
+    leave();
+    connect_client();
+    ck_assert_int_eq(choose("OAUTHBEARER", 1), KAFKA_NONE);
+    sim_node_call(unit.node, 0, call_publish, &next);
+    ck_assert_int_eq(show(&next, "alice", 600).auth_bytes.n, 0);
+    ck_assert(is_in());
+    jwt_key_free(&next);
+    finish();
+}
+
+/* A client must reauthenticate before its token expires, or is no longer
+ * served. */
+TEST(test_login__ends_with_its_token)
+{
+    begin();
+    ck_assert_int_eq(choose("OAUTHBEARER", 1), KAFKA_NONE);
+    ck_assert_int_eq(show(&issuer, "alice", 20).error_code, KAFKA_NONE);
+    ck_assert_int_eq(choose("OAUTHBEARER", 1), KAFKA_NONE);
+    ck_assert_int_eq(show(&issuer, "alice", 20).error_code, KAFKA_NONE);
+    /* A client may not reauthenticate twice within a second. */
+    ck_assert_int_eq(choose("OAUTHBEARER", 1), KAFKA_ILLEGAL_SASL_STATE);
+    sim_run_for(sim, 15 * SIM_S);
+    ck_assert(is_in());
+    ck_assert_int_eq(choose("OAUTHBEARER", 1), KAFKA_NONE);
+    ck_assert_int_eq(show(&issuer, "alice", 40).error_code, KAFKA_NONE);
+    sim_run_for(sim, 30 * SIM_S);
+    ck_assert(is_in());
+    sim_run_for(sim, 15 * SIM_S);
+    ck_assert(!is_in());
+    /* reauthentication cannot change the user */
+    leave();
+    connect_client();
+    ck_assert_int_eq(choose("OAUTHBEARER", 1), KAFKA_NONE);
+    ck_assert_int_eq(show(&issuer, "alice", 20).error_code, KAFKA_NONE);
+    sim_run_for(sim, 5 * SIM_S);
+    ck_assert_int_eq(choose("OAUTHBEARER", 1), KAFKA_NONE);
+    ck_assert_int_eq(show(&issuer, "bob", 20).error_code,
+                     KAFKA_SASL_AUTHENTICATION_FAILED);
+    ck_assert(!is_in());
+    finish();
+}
+
+TEST(test_login__has_to_come_again)
+{
+    again_ms = 10000;
+    begin();
+    ck_assert_int_eq(choose("PLAIN", 1), KAFKA_NONE);
+    struct sasl_authenticate_response a = send_message(ADMIN, sizeof ADMIN - 1);
+    ck_assert_int_eq(a.session_lifetime_ms, 10000);
+    sim_run_for(sim, 8 * SIM_S);
+    ck_assert_int_eq(choose("PLAIN", 1), KAFKA_NONE);
+    a = send_message(ADMIN, sizeof ADMIN - 1);
+    ck_assert_int_eq(a.error_code, KAFKA_NONE);
+    sim_run_for(sim, 8 * SIM_S);
+    ck_assert(is_in());
+    sim_run_for(sim, 4 * SIM_S);
+    ck_assert(!is_in());
+    finish();
+}
+
+TEST(test_login__comes_before_anything_else)
+{
+    struct api_versions_request q;
+    struct api_versions_response a;
+    begin();
+    api_versions_request_init(&q);
+    ck_assert(send_request(API_API_VERSIONS, 0, &q, &a));
+    ck_assert(!is_in());
+    leave();
+    connect_client();
+    ck_assert_int_eq(choose("PLAIN", 1), KAFKA_NONE);
+    ck_assert(!is_in());
+    leave();
+    connect_client();
+    ck_assert_int_eq(choose("GSSAPI", 1), KAFKA_UNSUPPORTED_SASL_MECHANISM);
+    sim_run_for(sim, SIM_S);
+    ck_assert(client.ended);
+    finish();
+}
+
+/* A client cannot stay connected forever by sending only pre-login requests. */
+TEST(test_login__has_its_time)
+{
+    struct api_versions_request q;
+    struct api_versions_response a;
+    int asked = 0;
+    begin();
+    api_versions_request_init(&q);
+    while (!client.ended && asked < 20) {
+        ck_assert(send_request(API_API_VERSIONS, 0, &q, &a));
+        sim_run_for(sim, 5 * SIM_S);
+        asked++;
+    }
+    ck_assert_int_eq(asked, LIMIT_LOGIN_MS / 5000 + 1);
+    log_in_admin();
+    sim_run_for(sim, 2 * LIMIT_LOGIN_MS * SIM_MS);
+    ck_assert(is_in());
+    finish();
+}
+
+static int16_t alter(const char *user, const char *password, int iterations)
+{
+    struct alter_user_scram_credentials_request q;
+    struct alter_user_scram_credentials_response a;
+    uint8_t salted[DIGEST_MAX];
+    struct alter_user_scram_credentials_request_upsertion set = {
+        .name = wire_str_of(user),
+        .mechanism = SCRAM_SHA_512,
+        .iterations = iterations,
+        .salt = {(const uint8_t *)"salt", 4},
+        .salted_password = {salted, 64}};
+    struct alter_user_scram_credentials_request_deletion delete = {
+        .name = wire_str_of(user), .mechanism = SCRAM_SHA_512};
+    alter_user_scram_credentials_request_init(&q);
+    if (password != NULL) {
+        digest_password(DIGEST_SHA512, password, strlen(password), "salt", 4,
+                        iterations, salted);
+        q.upsertions = &set;
+        q.n_upsertions = 1;
+    } else {
+        q.deletions = &delete;
+        q.n_deletions = 1;
+    }
+    ck_assert(send_request(API_ALTER_USER_SCRAM_CREDENTIALS, 0, &q, &a));
+    ck_assert_int_eq(a.n_results, 1);
+    return a.results[0].error_code;
+}
+
+/* The password arrives in time, and its check ends after the deadline. */
+TEST(test_login__may_wait_for_a_busy_worker)
+{
+    struct api_versions_request q;
+    struct api_versions_response a;
+    static const char bob[] = "\0bob\0one";
+    begin();
+    log_in_admin();
+    ck_assert_int_eq(alter("bob", "one", 4096), KAFKA_NONE);
+    leave();
+    connect_client();
+    api_versions_request_init(&q);
+    for (int i = 0; i < 4; i++) {
+        ck_assert(send_request(API_API_VERSIONS, 0, &q, &a));
+        sim_run_for(sim, (LIMIT_LOGIN_MS - 2000) / 4 * SIM_MS);
+    }
+    ck_assert_int_eq(choose("PLAIN", 1), KAFKA_NONE);
+    sim_disk_stall(unit.node, sim_now_ns(sim) + 4 * SIM_S);
+    ck_assert_int_eq(send_message(bob, sizeof bob - 1).error_code, KAFKA_NONE);
+    finish();
+}
+
+TEST(test_login__by_plain)
+{
+    begin();
+    ck_assert_int_eq(choose("PLAIN", 1), KAFKA_NONE);
+    ck_assert_int_eq(send_message(ADMIN, sizeof ADMIN - 1).error_code,
+                     KAFKA_NONE);
+    ck_assert(is_in());
+    ck_assert_int_eq(choose("PLAIN", 1), KAFKA_ILLEGAL_SASL_STATE);
+    ck_assert(is_in());
+    leave();
+    connect_client();
+    ck_assert_int_eq(choose("PLAIN", 1), KAFKA_NONE);
+    ck_assert_int_eq(send_message("\0other\0sesame", 13).error_code,
+                     KAFKA_SASL_AUTHENTICATION_FAILED);
+    leave();
+    connect_client();
+    ck_assert_int_eq(choose("PLAIN", 1), KAFKA_NONE);
+    struct sasl_authenticate_response a = send_message("\0admin\0other", 12);
+    ck_assert_int_eq(a.error_code, KAFKA_SASL_AUTHENTICATION_FAILED);
+    ck_assert_int_gt(a.error_message.n, 20);
+    sim_run_for(sim, SIM_S);
+    ck_assert(client.ended);
+    finish();
+}
+
+/* SASL messages without request headers, as sent by clients before Kafka 1.0
+ * and by kafka-python 2.0. */
+TEST(test_login__without_headers)
+{
+    static const uint8_t right[] = "\0\0\0\x0d" ADMIN;
+    static const uint8_t wrong[] = "\0\0\0\x0d\0admin\0sesamE";
+    /* The login, followed by ApiVersions v0 with correlation id 7. */
+    static const uint8_t both[] =
+        "\0\0\0\x0d" ADMIN "\0\0\0\x0a\0\x12\0\0\0\0\0\x07\xff\xff";
+    struct wire_reader r;
+    begin();
+    ck_assert_int_eq(choose("PLAIN", 0), KAFKA_NONE);
+    struct sending s = {right, sizeof right - 1};
+    sim_node_call(host, 0, call_send, &s);
+    ck_assert(await(&r));
+    ck_assert_uint_eq(wire_left(&r), 0);
+    ck_assert(is_in());
+    leave();
+    connect_client();
+    ck_assert_int_eq(choose("PLAIN", 0), KAFKA_NONE);
+    s = (struct sending){wrong, sizeof wrong - 1};
+    sim_node_call(host, 0, call_send, &s);
+    ck_assert(!await(&r));
+    /* The request after the last SASL message has a header again. */
+    leave();
+    connect_client();
+    ck_assert_int_eq(choose("PLAIN", 0), KAFKA_NONE);
+    s = (struct sending){both, sizeof both - 1};
+    sim_node_call(host, 0, call_send, &s);
+    sim_run_for(sim, SIM_S);
+    wire_reader_init(&r, client.in.data, client.in.size);
+    ck_assert_int_eq(wire_read_i32(&r), 0);
+    ck_assert_int_eq(wire_read_i32(&r), (int32_t)client.in.size - 8);
+    ck_assert_int_eq(wire_read_i32(&r), 7);
+    buffer_clear(&client.in);
+    ck_assert(is_in());
+    finish();
+}
+
+static int described(void)
+{
+    struct describe_user_scram_credentials_request q;
+    struct describe_user_scram_credentials_response a;
+    describe_user_scram_credentials_request_init(&q);
+    q.n_users = -1;
+    ck_assert(send_request(API_DESCRIBE_USER_SCRAM_CREDENTIALS, 0, &q, &a));
+    ck_assert_int_le(a.n_results, 1);
+    return a.n_results == 0 ? 0 : a.results[0].credential_infos[0].iterations;
+}
+
+static int16_t try_scram(const char *user, const char *password)
+{
+    leave();
+    connect_client();
+    int16_t e = scram(SCRAM_SHA_512, user, password);
+    ck_assert(is_in() == (e == KAFKA_NONE));
+    return e;
+}
+
+TEST(test_login__by_scram)
+{
+    leaks_ignore_in_this_test();
+    static const char name[] = "bob, the =st";
+    begin();
+    log_in_admin();
+    ck_assert_int_eq(described(), 0);
+    ck_assert_int_eq(alter(name, "one", 4095), KAFKA_UNACCEPTABLE_CREDENTIAL);
+    ck_assert_int_eq(alter(name, "one", 16385), KAFKA_UNACCEPTABLE_CREDENTIAL);
+    ck_assert_int_eq(alter("", "one", 4096), KAFKA_UNACCEPTABLE_CREDENTIAL);
+    ck_assert_int_eq(alter(name, NULL, 0), KAFKA_RESOURCE_NOT_FOUND);
+    ck_assert_int_eq(alter(name, "one", 4097), KAFKA_NONE);
+    ck_assert_int_eq(described(), 4097);
+    ck_assert_int_eq(try_scram(name, "one"), KAFKA_NONE);
+    ck_assert_int_eq(try_scram(name, "two"), KAFKA_SASL_AUTHENTICATION_FAILED);
+    ck_assert_int_eq(try_scram("x", "one"), KAFKA_SASL_AUTHENTICATION_FAILED);
+    log_in_admin();
+    ck_assert_int_eq(alter(name, "two", 4096), KAFKA_NONE);
+    ck_assert_int_eq(try_scram(name, "one"), KAFKA_SASL_AUTHENTICATION_FAILED);
+    ck_assert_int_eq(try_scram(name, "two"), KAFKA_NONE);
+    /* stored credentials survive a restart */
+    leave();
+    sim_node_crash(unit.node, SIM_DROP_ALL);
+    unit.ready = false;
+    sim_node_restart(unit.node);
+    ck_assert(sim_run_while_not(sim, unit_broker_is_ready, &unit, 20 * SIM_S));
+    connect_client();
+    ck_assert_int_eq(try_scram(name, "two"), KAFKA_NONE);
+    log_in_admin();
+    ck_assert_int_eq(alter(name, NULL, 0), KAFKA_NONE);
+    ck_assert_int_eq(described(), 0);
+    ck_assert_int_eq(try_scram(name, "two"), KAFKA_SASL_AUTHENTICATION_FAILED);
+    finish();
+}
+
+/* The salt and iterations in the broker's challenge for `user`. */
+static void expect_salt(const char *user, char *out, size_t size)
+{
+    char first[64];
+    leave();
+    connect_client();
+    ck_assert_int_eq(choose("SCRAM-SHA-512", 1), KAFKA_NONE);
+    int n = snprintf(first, sizeof first, "n,,n=%s,r=x", user);
+    struct sasl_authenticate_response a = send_message(first, (size_t)n);
+    ck_assert_int_eq(a.error_code, KAFKA_NONE);
+    const char *salt = memmem(a.auth_bytes.p, (size_t)a.auth_bytes.n, ",s=", 3);
+    ck_assert_ptr_nonnull(salt);
+    snprintf(out, size, "%.*s",
+             (int)((const char *)a.auth_bytes.p + a.auth_bytes.n - salt), salt);
+}
+
+/* Fake salts are stable and depend on a secret. Their iteration counts are
+ * those of real users. */
+TEST(test_login__unknown_users_look_like_others)
+{
+    char salt[512], again[512], guess[512], text[BASE64_SIZE(SCRAM_SALT_MAX)];
+    begin();
+    log_in_admin();
+    ck_assert_int_eq(alter("bob", "one", 8192), KAFKA_NONE);
+    expect_salt("eve", salt, sizeof salt);
+    ck_assert_ptr_nonnull(strstr(salt, ",i=8192"));
+    const struct image *image = broker_shard(unit.broker, 0)->image;
+    const struct image_broker *const *brokers;
+    ck_assert_int_eq(image_brokers(image, &brokers), 1);
+    const struct uuid *const told[] = {&brokers[0]->directory,
+                                       image_cluster_id(image)};
+    for (int i = 0; i < 2; i++) {
+        struct scram_credential c;
+        scram_credential_fake(&c, SCRAM_SHA_512, "eve", 8192, told[i],
+                              sizeof *told[i]);
+        base64_write(c.salt, c.salt_size, text);
+        snprintf(guess, sizeof guess, ",s=%s,i=8192", text);
+        ck_assert_str_ne(guess, salt);
+    }
+    log_in_admin();
+    ck_assert_int_eq(alter("carol", "one", 8192), KAFKA_NONE);
+    expect_salt("eve", again, sizeof again);
+    ck_assert_str_eq(salt, again);
+    log_in_admin();
+    ck_assert_int_eq(alter("bob", NULL, 0), KAFKA_NONE);
+    ck_assert_int_eq(described(), 8192); /* only carol remains */
+    ck_assert_int_eq(alter("", NULL, 0), KAFKA_UNACCEPTABLE_CREDENTIAL);
+    expect_salt("eve", again, sizeof again);
+    ck_assert_str_eq(salt, again);
+    finish();
+}
 
 /* DescribeConfigs reveals no password. */
-START_TEST(test_config__tells_no_password)
+TEST(test_config__tells_no_password)
 {
     struct describe_configs_request q;
     struct describe_configs_response a;
@@ -833,43 +821,13 @@ START_TEST(test_config__tells_no_password)
     ck_assert_int_gt(n_sensitive, 0);
     finish();
 }
-END_TEST
 
 /* An unfinished exchange times out. */
-START_TEST(test_login__silence_has_an_end)
+TEST(test_login__silence_has_an_end)
 {
     begin();
     ck_assert_int_eq(choose("PLAIN", 1), KAFKA_NONE);
     sim_run_for(sim, 12 * SIM_S);
     ck_assert(client.ended);
     finish();
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("sasl");
-    TCase *t = tcase_create("sasl");
-    tcase_set_timeout(t, 60);
-    tcase_add_test(t, test_delegation);
-    tcase_add_test(t, test_delegation__ends_with_its_key);
-    tcase_add_test(t, test_login__by_token);
-    tcase_add_test(t, test_login__waits_for_a_new_key);
-    tcase_add_test(t, test_login__ends_with_its_token);
-    tcase_add_test(t, test_login__has_to_come_again);
-    tcase_add_test(t, test_login__comes_before_anything_else);
-    tcase_add_test(t, test_login__has_its_time);
-    tcase_add_test(t, test_login__may_wait_for_a_busy_worker);
-    tcase_add_test(t, test_login__by_plain);
-    tcase_add_test(t, test_login__without_headers);
-    tcase_add_test(t, test_login__by_scram);
-    tcase_add_test(t, test_login__unknown_users_look_like_others);
-    tcase_add_test(t, test_config__tells_no_password);
-    tcase_add_test(t, test_login__silence_has_an_end);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

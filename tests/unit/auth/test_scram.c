@@ -1,13 +1,12 @@
 /* SCRAM and PLAIN without a network: the RFCs' example exchanges, and
  * rejections. */
-#include <check.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/mem.h"
 #include "auth/settings/jaas.h"
 #include "auth/sasl.h"
+#include "tests/unit/support/runner/test.h"
 
 static struct buffer out;
 
@@ -50,7 +49,9 @@ static bool exchange(const char *final)
     return in;
 }
 
-START_TEST(test_scram__as_the_rfc_has_it)
+TEST_CASE("scram", .timeout = 30);
+
+TEST(test_scram__as_the_rfc_has_it)
 {
     char bad[sizeof FINAL];
     ck_assert(exchange(FINAL));
@@ -66,11 +67,10 @@ START_TEST(test_scram__as_the_rfc_has_it)
     }
     buffer_free(&out);
 }
-END_TEST
 
 /* Old librdkafka versions send the client nonce twice in the final message, and
  * compute the proof over that message. */
-START_TEST(test_scram__as_old_librdkafka_has_it)
+TEST(test_scram__as_old_librdkafka_has_it)
 {
     static const char without_proof[] =
         "c=biws,r=rOprNGfwEbeRWgbNEkqOrOprNGfwEbeRWgbNEkqO" NONCE;
@@ -100,9 +100,8 @@ START_TEST(test_scram__as_old_librdkafka_has_it)
     buffer_free(&text);
     buffer_free(&out);
 }
-END_TEST
 
-START_TEST(test_scram__first_messages)
+TEST(test_scram__first_messages, 0, 19)
 {
     static const struct {
         const char *text, *user; /* NULL user: rejected */
@@ -138,9 +137,8 @@ START_TEST(test_scram__first_messages)
     }
     scram_free(&e);
 }
-END_TEST
 
-START_TEST(test_credential__there_and_back)
+TEST(test_credential__there_and_back)
 {
     struct scram_credential c, read;
     char text[SCRAM_TEXT_MAX];
@@ -154,10 +152,9 @@ START_TEST(test_credential__there_and_back)
     ck_assert(!scram_credential_read(&read, SCRAM_SHA_256, text));
     ck_assert(!scram_credential_read(&read, SCRAM_SHA_256, ""));
 }
-END_TEST
 
 /* An unknown user's fake credential looks real, and is stable. */
-START_TEST(test_credential__of_nobody)
+TEST(test_credential__of_nobody)
 {
     struct scram_credential a, b;
     scram_credential_fake(&a, SCRAM_SHA_256, "x", 4096, "secret", 6);
@@ -179,9 +176,8 @@ START_TEST(test_credential__of_nobody)
     ck_assert_int_eq(b.iterations, 8192);
     ck_assert_int_ne(memcmp(a.salt, b.salt, 20), 0);
 }
-END_TEST
 
-START_TEST(test_base64__there_and_back)
+TEST(test_base64__there_and_back)
 {
     uint8_t data[40], back[40];
     char text[BASE64_SIZE(sizeof data)];
@@ -199,7 +195,6 @@ START_TEST(test_base64__there_and_back)
     ck_assert(!base64_read("abc", 3, back, sizeof back, &n));
     ck_assert(!base64_read("a===", 4, back, sizeof back, &n));
 }
-END_TEST
 
 /* ---- PLAIN and a listener's mechanisms ----------------------------------- */
 #define JAAS                                                            \
@@ -268,7 +263,7 @@ static enum sasl_state plain(const char *message, size_t size)
 }
 #define PLAIN(text) plain(text, sizeof(text) - 1)
 
-START_TEST(test_plain__passwords)
+TEST(test_plain__passwords)
 {
     make_rules();
     ck_assert_int_eq(PLAIN("\0alice\0a \"b\""), SASL_DONE);
@@ -294,9 +289,8 @@ START_TEST(test_plain__passwords)
     sasl_rules_free(rules);
     broker_config_free(config);
 }
-END_TEST
 
-START_TEST(test_sasl__order_of_messages)
+TEST(test_sasl__order_of_messages)
 {
     struct sasl s;
     make_rules();
@@ -320,7 +314,6 @@ START_TEST(test_sasl__order_of_messages)
     sasl_rules_free(rules);
     broker_config_free(config);
 }
-END_TEST
 
 /* ---- Java's lines -------------------------------------------------------- */
 static char options[256];
@@ -332,7 +325,7 @@ static void add_option(void *arg, const char *name, const char *value)
     snprintf(options + n, sizeof options - n, "%s=%s|", name, value);
 }
 
-START_TEST(test_jaas__lines)
+TEST(test_jaas__lines, 0, 9)
 {
     static const struct {
         const char *text, *options; /* NULL: malformed */
@@ -355,27 +348,4 @@ START_TEST(test_jaas__lines)
         ck_assert_str_eq(module, "a.B");
         ck_assert_str_eq(options, cases[_i].options);
     }
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("scram");
-    TCase *t = tcase_create("scram");
-    tcase_set_timeout(t, 30);
-    tcase_add_test(t, test_scram__as_the_rfc_has_it);
-    tcase_add_test(t, test_scram__as_old_librdkafka_has_it);
-    tcase_add_loop_test(t, test_scram__first_messages, 0, 19);
-    tcase_add_test(t, test_credential__there_and_back);
-    tcase_add_test(t, test_credential__of_nobody);
-    tcase_add_test(t, test_base64__there_and_back);
-    tcase_add_test(t, test_plain__passwords);
-    tcase_add_test(t, test_sasl__order_of_messages);
-    tcase_add_loop_test(t, test_jaas__lines, 0, 9);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,5 +1,4 @@
 /* Disk space accounting and the reserve, on a simulated disk. */
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -8,6 +7,7 @@
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "tests/sim/sim_env.h"
+#include "tests/unit/support/runner/test.h"
 
 #define MIB ((uint64_t)1 << 20)
 #define DISK (320 * MIB) /* a margin of 10 MiB, and a reserve of 10 MiB */
@@ -58,7 +58,9 @@ static void teardown(void)
     sim_free(sim);
 }
 
-START_TEST(test_disk_space__what_is_taken_needs_room)
+TEST_CASE("disk_space", .setup = setup, .teardown = teardown);
+
+TEST(test_disk_space__what_is_taken_needs_room)
 {
     ck_assert_int_eq(disk_space_level(space), DISK_ROOM);
     fill(DISK - 2 * PART - 5 * MIB);
@@ -82,7 +84,6 @@ START_TEST(test_disk_space__what_is_taken_needs_room)
     fill(DISK - 4 * PART - MIB);
     ck_assert_int_eq(disk_space_level(space), DISK_ROOM);
 }
-END_TEST
 
 static unsigned long long needed; /* a byte count parsed from the log message */
 
@@ -98,7 +99,7 @@ static void hear(void *arg, enum log_level level, const char *component,
 
 /* Freeing the space that the log message names is both necessary and
  * sufficient. */
-START_TEST(test_disk_space__says_how_much_room_it_needs)
+TEST(test_disk_space__says_how_much_room_it_needs)
 {
     log_set_sink(hear, NULL);
     fill(DISK - PART);
@@ -109,9 +110,8 @@ START_TEST(test_disk_space__says_how_much_room_it_needs)
     fill(DISK - PART - needed - MIB / 2);
     ck_assert_int_eq(disk_space_level(space), DISK_ROOM);
 }
-END_TEST
 
-START_TEST(test_disk_space__others_do_not_get_what_is_held)
+TEST(test_disk_space__others_do_not_get_what_is_held)
 {
     fill(DISK - PART); /* uses up all free space */
     ck_assert_int_eq(disk_space_level(space), DISK_FULL);
@@ -137,7 +137,6 @@ START_TEST(test_disk_space__others_do_not_get_what_is_held)
     fill(DISK - PART);
     ck_assert_uint_eq(disk_space_spare(space, true), 0);
 }
-END_TEST
 
 static void do_write(struct env *env, void *arg)
 {
@@ -157,7 +156,7 @@ static enum err write_some(void)
     return e;
 }
 
-START_TEST(test_disk_space__some_blocks_are_for_a_start)
+TEST(test_disk_space__some_blocks_are_for_a_start)
 {
     fill(DISK - PART);
     disk_space_ran_out(space);
@@ -172,9 +171,8 @@ START_TEST(test_disk_space__some_blocks_are_for_a_start)
     sim_run_for(sim, SIM_MS);
     ck_assert_int_eq(write_some(), ERR_OK);
 }
-END_TEST
 
-START_TEST(test_disk_space__logs_leave_most_to_others)
+TEST(test_disk_space__logs_leave_most_to_others)
 {
     uint64_t share = DISK / LIMIT_DISK_LOGS_PART / 2;
     ck_assert(disk_space_for_log(space, 2 * share)); /* one shard gets all */
@@ -187,16 +185,14 @@ START_TEST(test_disk_space__logs_leave_most_to_others)
     ck_assert(!disk_space_for_log(space, share));
     ck_assert(disk_space_for_log(space, share / 2));
 }
-END_TEST
 
-START_TEST(test_disk_space__none_is_without_end)
+TEST(test_disk_space__none_is_without_end)
 {
     disk_space_take(NULL, 0, UINT64_MAX);
     ck_assert_int_eq(disk_space_level(NULL), DISK_ROOM);
     ck_assert(disk_space_fits(NULL, UINT64_MAX));
     ck_assert(disk_space_for_log(NULL, UINT64_MAX));
 }
-END_TEST
 
 static int n_messages;
 
@@ -225,7 +221,7 @@ enum err failing_fs_space(struct env *env, const char *path, uint64_t *total,
                : real_fs_space(env, path, total, available);
 }
 
-START_TEST(test_disk_space__a_failing_check_is_logged_once_per_outage)
+TEST(test_disk_space__a_failing_check_is_logged_once_per_outage)
 {
     log_set_sink(count_messages, NULL);
     for (int outage = 1; outage <= 2; outage++) {
@@ -236,7 +232,6 @@ START_TEST(test_disk_space__a_failing_check_is_logged_once_per_outage)
         ck_assert_int_eq(n_messages, outage);
     }
 }
-END_TEST
 
 static void do_share(struct env *env, void *arg)
 {
@@ -245,7 +240,7 @@ static void do_share(struct env *env, void *arg)
     disk_space_share(space, "/second");
 }
 
-START_TEST(test_disk_space__a_lost_directory_does_not_blind_the_others)
+TEST(test_disk_space__a_lost_directory_does_not_blind_the_others)
 {
     sim_run_for(sim, 50 * SIM_MS); /* between two checks */
     sim_node_call(node, 0, do_share, NULL);
@@ -255,7 +250,6 @@ START_TEST(test_disk_space__a_lost_directory_does_not_blind_the_others)
     is_missing = false;
     ck_assert(disk_space_runs_low(space));
 }
-END_TEST
 
 /* ---- copies -------------------------------------------------------------- */
 /* The disk without its reserve file. */
@@ -272,7 +266,7 @@ static bool fits(uint64_t bytes)
     return disk_copy_fits(space, DISK_OPTIONAL, bytes);
 }
 
-START_TEST(test_copies__share_the_space_and_count_once)
+TEST(test_copies__share_the_space_and_count_once)
 {
     struct disk_copy a = {0}, b = {0};
     leave(120 * MIB);
@@ -293,9 +287,8 @@ START_TEST(test_copies__share_the_space_and_count_once)
     leave(19 * MIB); /* another program has written too */
     ck_assert(disk_copy_must_yield(&a));
 }
-END_TEST
 
-START_TEST(test_copies__give_way_before_clients_lack_space)
+TEST(test_copies__give_way_before_clients_lack_space, 0, 2)
 {
     struct disk_copy copy = {0};
     struct disk_disposable files = {0};
@@ -322,9 +315,8 @@ START_TEST(test_copies__give_way_before_clients_lack_space)
     }
     ck_assert_int_ne(disk_space_level(space), DISK_ROOM);
 }
-END_TEST
 
-START_TEST(test_copies__a_required_one_displaces_an_optional_one)
+TEST(test_copies__a_required_one_displaces_an_optional_one)
 {
     struct disk_copy optional = {0}, repair = {0}, second = {0};
     leave(120 * MIB);
@@ -334,9 +326,8 @@ START_TEST(test_copies__a_required_one_displaces_an_optional_one)
     ck_assert(!disk_copy_must_yield(&repair));
     ck_assert(!disk_copy_reserve(&second, space, DISK_REQUIRED, 60 * MIB));
 }
-END_TEST
 
-START_TEST(test_copies__one_that_stays_is_used_space_at_once)
+TEST(test_copies__one_that_stays_is_used_space_at_once)
 {
     struct disk_copy move = {0};
     leave(36 * MIB);
@@ -348,10 +339,9 @@ START_TEST(test_copies__one_that_stays_is_used_space_at_once)
     disk_copy_end(&move, &(struct disk_disposable){0}, 0);
     ck_assert_uint_eq(disk_space_unclaimed(space), 16 * MIB);
 }
-END_TEST
 
 /* A cache, or segments that a small copy has replaced. */
-START_TEST(test_copies__disposable_files_prevent_a_purge)
+TEST(test_copies__disposable_files_prevent_a_purge, 0, 2)
 {
     struct disk_copy copy = {0};
     struct disk_disposable files = {0};
@@ -372,43 +362,10 @@ START_TEST(test_copies__disposable_files_prevent_a_purge)
     leave(25 * MIB);
     ck_assert(disk_space_needs_purge(space));
 }
-END_TEST
 
-START_TEST(test_disk_space__wal_growth_does_not_make_it_low)
+TEST(test_disk_space__wal_growth_does_not_make_it_low)
 {
     leave(35 * MIB);
     ck_assert(disk_space_for_log(space, 5 * MIB));
     ck_assert(!disk_space_for_log(space, 6 * MIB));
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("disk_space");
-    TCase *tc = tcase_create("disk_space");
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_test(tc, test_disk_space__what_is_taken_needs_room);
-    tcase_add_test(tc, test_disk_space__says_how_much_room_it_needs);
-    tcase_add_test(tc, test_disk_space__others_do_not_get_what_is_held);
-    tcase_add_test(tc, test_disk_space__some_blocks_are_for_a_start);
-    tcase_add_test(tc, test_disk_space__logs_leave_most_to_others);
-    tcase_add_test(tc, test_disk_space__none_is_without_end);
-    tcase_add_test(tc,
-                   test_disk_space__a_failing_check_is_logged_once_per_outage);
-    tcase_add_test(tc,
-                   test_disk_space__a_lost_directory_does_not_blind_the_others);
-    tcase_add_test(tc, test_copies__share_the_space_and_count_once);
-    tcase_add_loop_test(tc, test_copies__give_way_before_clients_lack_space, 0,
-                        2);
-    tcase_add_test(tc, test_copies__a_required_one_displaces_an_optional_one);
-    tcase_add_test(tc, test_copies__one_that_stays_is_used_space_at_once);
-    tcase_add_loop_test(tc, test_copies__disposable_files_prevent_a_purge, 0,
-                        2);
-    tcase_add_test(tc, test_disk_space__wal_growth_does_not_make_it_low);
-    suite_add_tcase(s, tc);
-    SRunner *sr = srunner_create(s);
-    srunner_run_all(sr, CK_NORMAL);
-    int failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? 0 : 1;
 }

@@ -1,7 +1,5 @@
 /* Simulated TLS streams: randomly split bytes, owners that pause, and clients
  * that are silent, slow or untrusted. */
-#include <check.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/tls/env_tls.h"
@@ -10,6 +8,7 @@
 #include "base/mem.h"
 #include "jepsen/support/random.h"
 #include "tests/sim/sim_env.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/tls_client.h"
 
 #define CLIENTS 40
@@ -293,7 +292,9 @@ static void send_more(struct tls_client *c)
     tls_client_send(c, bytes, n);
 }
 
-START_TEST(test_streams__bytes_come_back)
+TEST_CASE("env_tls", .timeout = 60);
+
+TEST(test_streams__bytes_come_back, 0, 20)
 {
     begin((uint64_t)_i + 1, TLS_CLIENT_NONE);
     memset(talks, 0, sizeof talks);
@@ -319,9 +320,8 @@ START_TEST(test_streams__bytes_come_back)
     ck_assert_int_eq(n_given, 6);
     finish();
 }
-END_TEST
 
-START_TEST(test_streams__ends_at_any_time)
+TEST(test_streams__ends_at_any_time, 0, 40)
 {
     begin((uint64_t)_i + 100, TLS_CLIENT_NONE);
     memset(talks, 0, sizeof talks);
@@ -341,7 +341,6 @@ START_TEST(test_streams__ends_at_any_time)
     }
     finish();
 }
-END_TEST
 
 /* ---- memory -------------------------------------------------------------- */
 #define LONG_ANSWER ((size_t)8 << 20)
@@ -368,7 +367,7 @@ static void begin_long(struct env_stream *stream)
 }
 
 /* Only a few records of an unread response are encrypted. */
-START_TEST(test_memory__of_a_client_that_takes_nothing)
+TEST(test_memory__of_a_client_that_takes_nothing)
 {
     begin(1, TLS_CLIENT_NONE);
     given = begin_long;
@@ -389,7 +388,6 @@ START_TEST(test_memory__of_a_client_that_takes_nothing)
     end_client(&clients[0]);
     finish();
 }
-END_TEST
 
 static void call_resume(struct env *env, void *arg)
 {
@@ -411,7 +409,7 @@ static void call_renew(struct env *env, void *arg)
 }
 
 /* Each key update gets a reply, whether or not the client reads it. */
-START_TEST(test_memory__of_a_client_that_renews_its_keys)
+TEST(test_memory__of_a_client_that_renews_its_keys)
 {
     begin(1, TLS_CLIENT_NONE);
     clients[0].version = TLS1_3_VERSION;
@@ -434,7 +432,6 @@ START_TEST(test_memory__of_a_client_that_renews_its_keys)
     end_client(&clients[0]);
     finish();
 }
-END_TEST
 
 /* ---- handshakes ---------------------------------------------------------- */
 static bool plain_ended;
@@ -483,7 +480,7 @@ static void expect_rejected(const char *why)
     ck_assert_msg(strstr(why_refused, why) != NULL, "%s", why_refused);
 }
 
-START_TEST(test_handshake__silence_has_an_end)
+TEST(test_handshake__silence_has_an_end, 0, 2)
 {
     static char some[] = "\x16\x03\x01";
     begin(1, TLS_CLIENT_NONE);
@@ -497,9 +494,8 @@ START_TEST(test_handshake__silence_has_an_end)
     expect_rejected("timed out");
     finish();
 }
-END_TEST
 
-START_TEST(test_handshake__bytes_that_are_no_tls)
+TEST(test_handshake__bytes_that_are_no_tls)
 {
     static char request[] = "GET / HTTP/1.1\r\n\r\n";
     begin(1, TLS_CLIENT_NONE);
@@ -509,7 +505,6 @@ START_TEST(test_handshake__bytes_that_are_no_tls)
     expect_rejected("this listener is SSL");
     finish();
 }
-END_TEST
 
 static void try_client(const struct tls_pair *shows,
                        const struct tls_pair *trusts)
@@ -521,7 +516,7 @@ static void try_client(const struct tls_pair *shows,
     end_client(&clients[0]);
 }
 
-START_TEST(test_handshake__certificates_of_clients)
+TEST(test_handshake__certificates_of_clients, 0, 8)
 {
     static const struct {
         enum tls_client_auth auth;
@@ -548,11 +543,10 @@ START_TEST(test_handshake__certificates_of_clients)
     }
     finish();
 }
-END_TEST
 
 /* A subject may have any number of names. If the subject is empty, Java
  * requires a critical subjectAltName. */
-START_TEST(test_handshake__unusual_names)
+TEST(test_handshake__unusual_names, 0, 4)
 {
     static const struct {
         int names;
@@ -582,19 +576,17 @@ START_TEST(test_handshake__unusual_names)
     tls_pair_free(&shown);
     finish();
 }
-END_TEST
 
-START_TEST(test_handshake__the_client_does_not_believe)
+TEST(test_handshake__the_client_does_not_believe)
 {
     begin(1, TLS_CLIENT_NONE);
     try_client(NULL, &stranger);
     expect_rejected("rejected this broker's certificate");
     finish();
 }
-END_TEST
 
 /* More handshakes than one event loop iteration allows. */
-START_TEST(test_handshake__many_at_once)
+TEST(test_handshake__many_at_once)
 {
     begin(1, TLS_CLIENT_NONE);
     for (int i = 0; i < CLIENTS; i++) {
@@ -607,7 +599,6 @@ START_TEST(test_handshake__many_at_once)
     }
     finish();
 }
-END_TEST
 
 /* ---- a storm of handshakes ----------------------------------------------- */
 static void call_ping(struct env *env, void *client)
@@ -633,7 +624,7 @@ static void end_clients(void)
 }
 
 /* The worker takes longer than a handshake may. */
-START_TEST(test_storm__clients_wait_and_the_connected_are_served)
+TEST(test_storm__clients_wait_and_the_connected_are_served)
 {
     begin(1, TLS_CLIENT_NONE);
     connect_clients(0, 1);
@@ -649,9 +640,8 @@ START_TEST(test_storm__clients_wait_and_the_connected_are_served)
     ck_assert_int_eq(n_refused + n_went, 0);
     end_clients();
 }
-END_TEST
 
-START_TEST(test_storm__a_client_that_is_gone_leaves_the_queue)
+TEST(test_storm__a_client_that_is_gone_leaves_the_queue)
 {
     begin(1, TLS_CLIENT_NONE);
     sim_disk_stall(server, sim_now_ns(sim) + 5 * SIM_S);
@@ -667,7 +657,6 @@ START_TEST(test_storm__a_client_that_is_gone_leaves_the_queue)
     ck_assert_int_eq(n_given, 1);
     end_clients();
 }
-END_TEST
 
 static bool is_accepted(void *arg)
 {
@@ -676,7 +665,7 @@ static bool is_accepted(void *arg)
 }
 
 /* The hello arrives just in time, and the client is slow to finish too. */
-START_TEST(test_storm__a_signature_gives_a_client_its_time_again)
+TEST(test_storm__a_signature_gives_a_client_its_time_again)
 {
     const uint64_t nearly = (LIMIT_HANDSHAKE_MS - 1000) * SIM_MS;
     begin(1, TLS_CLIENT_NONE);
@@ -691,7 +680,6 @@ START_TEST(test_storm__a_signature_gives_a_client_its_time_again)
     end_client(&clients[0]);
     finish();
 }
-END_TEST
 
 static int order[CLIENTS], n_ordered;
 
@@ -705,7 +693,7 @@ static void note_order(struct tls_client *c)
 
 /* After a short wait (0) the oldest go first, and after a long one (1) the
  * newest. */
-START_TEST(test_storm__order)
+TEST(test_storm__order, 0, 2)
 {
     begin(1, TLS_CLIENT_NONE);
     for (int i = 0; i < CLIENTS; i++) {
@@ -720,9 +708,8 @@ START_TEST(test_storm__order)
     ck_assert_int_eq(order[CLIENTS - 1] < CLIENTS / 2, _i);
     end_clients();
 }
-END_TEST
 
-START_TEST(test_storm__the_server_stops_during_a_job)
+TEST(test_storm__the_server_stops_during_a_job)
 {
     begin(1, TLS_CLIENT_NONE);
     sim_disk_stall(server, sim_now_ns(sim) + 5 * SIM_S);
@@ -733,7 +720,6 @@ START_TEST(test_storm__the_server_stops_during_a_job)
     ck_assert(!all_closed);
     end_clients();
 }
-END_TEST
 
 /* ---- the shard's budget -------------------------------------------------- */
 /* A third is one handshake, or INPUTS input buffers. */
@@ -785,7 +771,7 @@ static void send_once_connected(struct tls_client *c)
     }
 }
 
-START_TEST(test_budget__a_crowd_takes_turns_and_stays_connected)
+TEST(test_budget__a_crowd_takes_turns_and_stays_connected, 0, 2)
 {
     begin_with_budget((uint64_t)_i + 1);
     for (int i = 0; i < CLIENTS; i++) {
@@ -805,9 +791,8 @@ START_TEST(test_budget__a_crowd_takes_turns_and_stays_connected)
     ck_assert_int_eq(most_in_request, INPUTS);
     end_clients();
 }
-END_TEST
 
-START_TEST(test_budget__a_stalled_client_is_closed_only_if_another_waits)
+TEST(test_budget__a_stalled_client_is_closed_only_if_another_waits)
 {
     begin_with_budget(1);
     connect_clients(0, CLIENTS);
@@ -826,7 +811,6 @@ START_TEST(test_budget__a_stalled_client_is_closed_only_if_another_waits)
     }
     end_clients();
 }
-END_TEST
 
 #define UNREAD ((size_t)512 << 10)
 
@@ -844,7 +828,7 @@ static void stop_reading(struct tls_client *c)
     c->deaf = c->in.size > 0;
 }
 
-START_TEST(test_budget__unread_responses_share_it)
+TEST(test_budget__unread_responses_share_it)
 {
     begin_with_budget(1);
     given = send_unread;
@@ -868,9 +852,8 @@ START_TEST(test_budget__unread_responses_share_it)
     ck_assert_uint_le(blocked, sim_node_bytes(server) + THIRD + CLIENTS * 2048);
     end_clients();
 }
-END_TEST
 
-START_TEST(test_budget__a_handshake_waits_for_memory_without_timing_out)
+TEST(test_budget__a_handshake_waits_for_memory_without_timing_out)
 {
     begin_with_budget(1);
     clients[0].deaf = clients[1].deaf = true;
@@ -884,40 +867,4 @@ START_TEST(test_budget__a_handshake_waits_for_memory_without_timing_out)
     ck_assert_int_eq(n_refused, 2);
     connect_clients(3, CLIENTS);
     end_clients();
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("env_tls");
-    TCase *t = tcase_create("env_tls");
-    tcase_set_timeout(t, 60);
-    tcase_add_loop_test(t, test_streams__bytes_come_back, 0, 20);
-    tcase_add_loop_test(t, test_streams__ends_at_any_time, 0, 40);
-    tcase_add_test(t, test_memory__of_a_client_that_takes_nothing);
-    tcase_add_test(t, test_memory__of_a_client_that_renews_its_keys);
-    tcase_add_loop_test(t, test_handshake__silence_has_an_end, 0, 2);
-    tcase_add_test(t, test_handshake__bytes_that_are_no_tls);
-    tcase_add_loop_test(t, test_handshake__certificates_of_clients, 0, 8);
-    tcase_add_loop_test(t, test_handshake__unusual_names, 0, 4);
-    tcase_add_test(t, test_handshake__the_client_does_not_believe);
-    tcase_add_test(t, test_handshake__many_at_once);
-    tcase_add_test(t, test_storm__clients_wait_and_the_connected_are_served);
-    tcase_add_test(t, test_storm__a_client_that_is_gone_leaves_the_queue);
-    tcase_add_test(t, test_storm__a_signature_gives_a_client_its_time_again);
-    tcase_add_loop_test(t, test_storm__order, 0, 2);
-    tcase_add_test(t, test_storm__the_server_stops_during_a_job);
-    tcase_add_loop_test(t, test_budget__a_crowd_takes_turns_and_stays_connected,
-                        0, 2);
-    tcase_add_test(
-        t, test_budget__a_stalled_client_is_closed_only_if_another_waits);
-    tcase_add_test(t, test_budget__unread_responses_share_it);
-    tcase_add_test(
-        t, test_budget__a_handshake_waits_for_memory_without_timing_out);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,13 +1,12 @@
 /* TLS streams over real loopback sockets. Sends more than the kernel accepts at
  * once, in both directions, with both TLS versions. */
-#include <check.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/tls/env_tls.h"
 #include "base/env/env_uv.h"
 #include "base/limits.h"
 #include "base/mem.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/tls_client.h"
 
 #define BYTES ((size_t)24 << 20)
@@ -138,7 +137,9 @@ static void stop(void *arg)
     env_uv_stop(env);
 }
 
-START_TEST(test_sockets__much_both_ways)
+TEST_CASE("env_tls_uv", .timeout = 60);
+
+TEST(test_sockets__much_both_ways, 0, 2)
 {
     struct env_timer look;
     env = env_uv_new(NULL);
@@ -173,7 +174,6 @@ START_TEST(test_sockets__much_both_ways)
     env_uv_free(env);
     mem_free(sent);
 }
-END_TEST
 
 /* ---- a client that goes in the middle of an answer ----------------------- */
 static struct iovec no_space(struct env_stream *stream)
@@ -224,7 +224,7 @@ static void go_when_some_came(struct tls_client *c)
 }
 
 /* The owner does not read, so only a write can detect the close. */
-START_TEST(test_sockets__end_while_writing)
+TEST(test_sockets__end_while_writing)
 {
     env = env_uv_new(NULL);
     all = env_tls_new(env);
@@ -248,20 +248,4 @@ START_TEST(test_sockets__end_while_writing)
     tls_context_free(context);
     env_uv_free(env);
     mem_free(sent);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("env_tls_uv");
-    TCase *t = tcase_create("env_tls_uv");
-    tcase_set_timeout(t, 60);
-    tcase_add_loop_test(t, test_sockets__much_both_ways, 0, 2);
-    tcase_add_test(t, test_sockets__end_while_writing);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,10 +1,10 @@
 /* A file and its copy: reading, repair, and writing on a full disk. */
-#include <check.h>
 #include <string.h>
 
 #include "base/env/restore/file_pair.h"
 #include "base/mem.h"
 #include "tests/sim/sim_env.h"
+#include "tests/unit/support/runner/test.h"
 
 #define ORIGINAL "/d/file"
 #define COPY "/d/file.copy"
@@ -63,7 +63,9 @@ static void read_and_repair(void)
     ck_assert(is_durable(ORIGINAL) && is_durable(COPY));
 }
 
-START_TEST(test_either_file_repairs_the_other)
+TEST_CASE("file_pair", .setup = setup, .teardown = teardown);
+
+TEST(test_either_file_repairs_the_other, 0, 12)
 {
     const char *path = pair.paths[_i % 2];
     kind.mode = _i / 2 % 2 == 0 ? PAIR_REQUIRED : PAIR_IF_SPACE;
@@ -72,18 +74,16 @@ START_TEST(test_either_file_repairs_the_other)
                             : env_file_unlink(pair.env, path) == ERR_OK);
     read_and_repair();
 }
-END_TEST
 
-START_TEST(test_a_wrong_read_is_repeated)
+TEST(test_a_wrong_read_is_repeated, 0, PAIR_SIDES)
 {
     ck_assert(sim_disk_rot_read(node, pair.paths[_i], 1));
     ck_assert_int_eq(file_pair_read(&pair), ERR_OK);
     ck_assert_uint_eq(sim_disk_rotten(node), 1);
     ck_assert_int_eq(pair.files[_i].status, ERR_OK);
 }
-END_TEST
 
-START_TEST(test_two_corrupt_files_are_merged)
+TEST(test_two_corrupt_files_are_merged)
 {
     ck_assert(sim_disk_flip(node, ORIGINAL, 3, 1));
     ck_assert(sim_disk_flip(node, COPY, 9, 1));
@@ -97,9 +97,8 @@ START_TEST(test_two_corrupt_files_are_merged)
     ck_assert_int_eq(file_pair_read(&pair), ERR_CORRUPT);
     ck_assert_ptr_null(pair.intact);
 }
-END_TEST
 
-START_TEST(test_the_copy_is_durable_on_return)
+TEST(test_the_copy_is_durable_on_return, 0, 3)
 {
     kind.mode = (enum pair_mode)_i;
     ck_assert_int_eq(env_file_unlink(pair.env, COPY), ERR_OK);
@@ -107,9 +106,8 @@ START_TEST(test_the_copy_is_durable_on_return)
     ck_assert_int_eq(file_pair_write_copy(&pair, text, sizeof text), ERR_OK);
     ck_assert(is_durable(COPY));
 }
-END_TEST
 
-START_TEST(test_a_full_disk_fails_only_a_required_copy)
+TEST(test_a_full_disk_fails_only_a_required_copy, 0, 3)
 {
     kind.mode = (enum pair_mode)_i;
     sim_disk_full(node, true);
@@ -120,44 +118,21 @@ START_TEST(test_a_full_disk_fails_only_a_required_copy)
     ck_assert_int_eq(pair.files[PAIR_COPY].status,
                      kind.mode == PAIR_IN_PLACE ? ERR_NOT_FOUND : ERR_OK);
 }
-END_TEST
 
 /* Otherwise a broker would take its directory for a new one. */
-START_TEST(test_an_unusable_copy_is_not_a_missing_file)
+TEST(test_an_unusable_copy_is_not_a_missing_file, 0, 2)
 {
     ck_assert_int_eq(env_file_unlink(pair.env, ORIGINAL), ERR_OK);
     ck_assert(_i == 0 ? sim_disk_flip(node, COPY, 3, 1)
                       : sim_disk_bad_block(node, COPY, 0));
     ck_assert_int_eq(file_pair_read(&pair), _i == 0 ? ERR_CORRUPT : ERR_IO);
 }
-END_TEST
 
-START_TEST(test_an_intact_original_suffices_on_a_full_disk)
+TEST(test_an_intact_original_suffices_on_a_full_disk)
 {
     ck_assert_int_eq(env_file_unlink(pair.env, COPY), ERR_OK);
     sim_disk_full(node, true);
     ck_assert_int_eq(file_pair_read(&pair), ERR_OK);
     ck_assert_int_eq(file_pair_repair(&pair), ERR_OK);
     ck_assert(is_durable(ORIGINAL));
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("file_pair");
-    TCase *tc = tcase_create("file_pair");
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_loop_test(tc, test_either_file_repairs_the_other, 0, 12);
-    tcase_add_loop_test(tc, test_a_wrong_read_is_repeated, 0, PAIR_SIDES);
-    tcase_add_test(tc, test_two_corrupt_files_are_merged);
-    tcase_add_loop_test(tc, test_the_copy_is_durable_on_return, 0, 3);
-    tcase_add_loop_test(tc, test_a_full_disk_fails_only_a_required_copy, 0, 3);
-    tcase_add_loop_test(tc, test_an_unusable_copy_is_not_a_missing_file, 0, 2);
-    tcase_add_test(tc, test_an_intact_original_suffices_on_a_full_disk);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

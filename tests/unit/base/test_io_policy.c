@@ -1,11 +1,11 @@
 /* The policy of a device's scheduler, against a model of a cloud volume: it
  * moves bytes in order at a fixed rate, and each operation has a latency. */
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/env/scheduler/io_policy.h"
 #include "base/env/scheduler/rate_limit.h"
+#include "tests/unit/support/runner/test.h"
 
 #define MS UINT64_C(1000000)
 #define SECOND (1000 * MS)
@@ -132,7 +132,9 @@ static const struct {
     uint64_t bandwidth, latency;
 } devices[] = {{25 * MB, 4 * MS}, {125 * MB, MS}, {1000 * MB, MS}};
 
-START_TEST(test_io_policy__a_copy_takes_what_commits_leave)
+TEST_CASE("io_policy", .timeout = 120);
+
+TEST(test_io_policy__a_copy_takes_what_commits_leave, 0, 3)
 {
     uint64_t bandwidth = devices[_i].bandwidth;
     begin(bandwidth, devices[_i].latency, bandwidth / 2);
@@ -143,18 +145,16 @@ START_TEST(test_io_policy__a_copy_takes_what_commits_leave)
     ck_assert_uint_le(commit_p99(), 3 * undisturbed);
     ck_assert_uint_ge(m.bytes[IO_COPY] / 30, bandwidth / 2 * 70 / 100);
 }
-END_TEST
 
-START_TEST(test_io_policy__one_job_gets_an_idle_device)
+TEST(test_io_policy__one_job_gets_an_idle_device, 0, 3)
 {
     begin(devices[_i].bandwidth, devices[_i].latency / 10, 0);
     add_jobs(IO_SCRUB, 1);
     run(10 * SECOND);
     ck_assert_uint_ge(m.bytes[IO_SCRUB] / 10, devices[_i].bandwidth * 8 / 10);
 }
-END_TEST
 
-START_TEST(test_io_policy__commits_come_first_but_starve_no_class)
+TEST(test_io_policy__commits_come_first_but_starve_no_class)
 {
     begin(125 * MB, MS, 1000 * MB);
     run(5 * SECOND);
@@ -170,10 +170,9 @@ START_TEST(test_io_policy__commits_come_first_but_starve_no_class)
     ck_assert_uint_gt(m.bytes[IO_UPLOAD], 2 * m.bytes[IO_SCRUB]);
     ck_assert_uint_ge(m.bytes[IO_SCRUB], all / 400);
 }
-END_TEST
 
 /* Each committed byte may have to be flushed. */
-START_TEST(test_io_policy__flushes_keep_pace_with_saturating_commits)
+TEST(test_io_policy__flushes_keep_pace_with_saturating_commits)
 {
     begin(25 * MB, MS, 1000 * MB);
     run(5 * SECOND);
@@ -181,9 +180,8 @@ START_TEST(test_io_policy__flushes_keep_pace_with_saturating_commits)
     run(10 * SECOND);
     ck_assert_uint_ge(m.bytes[IO_FLUSH], m.bytes[IO_COMMIT]);
 }
-END_TEST
 
-START_TEST(test_io_policy__an_idle_class_saves_no_share)
+TEST(test_io_policy__an_idle_class_saves_no_share)
 {
     begin(125 * MB, MS, 0);
     add_jobs(IO_CONSUME, 200);
@@ -192,10 +190,9 @@ START_TEST(test_io_policy__an_idle_class_saves_no_share)
     run(10 * SECOND);
     ck_assert_uint_gt(m.bytes[IO_CONSUME], 2 * m.bytes[IO_COMPACT]);
 }
-END_TEST
 
 /* The load changes while the copy never stops. */
-START_TEST(test_io_policy__the_baseline_follows_the_load)
+TEST(test_io_policy__the_baseline_follows_the_load)
 {
     begin(125 * MB, MS, 1000 * MB);
     run(5 * SECOND);
@@ -207,9 +204,8 @@ START_TEST(test_io_policy__the_baseline_follows_the_load)
     ck_assert_uint_le(commit_p99(), 10 * MS);
     ck_assert_uint_ge(m.bytes[IO_COPY] / 10, 115 * MB * 70 / 100);
 }
-END_TEST
 
-START_TEST(test_io_policy__hanging_steps_stop_no_others)
+TEST(test_io_policy__hanging_steps_stop_no_others)
 {
     begin(125 * MB, MS, 60 * MB);
     add_jobs(IO_SCRUB, 200);
@@ -222,7 +218,6 @@ START_TEST(test_io_policy__hanging_steps_stop_no_others)
     run(2 * SECOND);
     ck_assert_uint_gt(m.bytes[IO_CONSUME], 10 * MB);
 }
-END_TEST
 
 /* ---- rate limits --------------------------------------------------------- */
 /* Each user polls every 50 ms, in the same order. */
@@ -240,7 +235,7 @@ static void use(struct rate_limit *l, uint64_t *now_ms, int seconds, int users,
     }
 }
 
-START_TEST(test_rate_limit__is_shared_by_its_active_users)
+TEST(test_rate_limit__is_shared_by_its_active_users)
 {
     uint64_t now_ms = 1000000, tickets[16] = {0}, bytes[16];
     struct rate_limit *l = rate_limit_new(16 * MB, 250);
@@ -260,28 +255,4 @@ START_TEST(test_rate_limit__is_shared_by_its_active_users)
     ck_assert_uint_gt(bytes[0], 900 * MB);
     ck_assert_uint_le(bytes[0], 1000 * MB);
     rate_limit_free(l);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("io_policy");
-    TCase *c = tcase_create("io_policy");
-    tcase_set_timeout(c, 120);
-    tcase_add_loop_test(c, test_io_policy__a_copy_takes_what_commits_leave, 0,
-                        3);
-    tcase_add_loop_test(c, test_io_policy__one_job_gets_an_idle_device, 0, 3);
-    tcase_add_test(c, test_io_policy__commits_come_first_but_starve_no_class);
-    tcase_add_test(c,
-                   test_io_policy__flushes_keep_pace_with_saturating_commits);
-    tcase_add_test(c, test_io_policy__an_idle_class_saves_no_share);
-    tcase_add_test(c, test_io_policy__the_baseline_follows_the_load);
-    tcase_add_test(c, test_io_policy__hanging_steps_stop_no_others);
-    tcase_add_test(c, test_rate_limit__is_shared_by_its_active_users);
-    suite_add_tcase(suite, c);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

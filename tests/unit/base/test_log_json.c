@@ -1,5 +1,4 @@
 /* JSON log lines, checked with a JSON parser. */
-#include <check.h>
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,6 +7,7 @@
 #include "base/log/log_json.h"
 #include "base/prng.h"
 #include "jepsen/support/random.h"
+#include "tests/unit/support/runner/test.h"
 
 #define TIME "2026-01-02T03:04:05.678Z"
 
@@ -43,7 +43,7 @@ static void expect(const char *line, const char *message, const char *fields)
     json_decref(o);
 }
 
-START_TEST(test_log_json__fields)
+TEST(test_log_json__fields)
 {
     expect("stopped", "stopped", "{}");
     expect("", "", "{}");
@@ -59,9 +59,8 @@ START_TEST(test_log_json__fields)
            "{\"reason\":\"it said \\\"no\\\"\",\"n\":1}");
     expect("half a quote reason=\"no", "half a quote reason=\"no", "{}");
 }
-END_TEST
 
-START_TEST(test_log_json__values_that_people_chose)
+TEST(test_log_json__values_that_people_chose)
 {
     static const char *const each[][2] = {
         {"/var/lib/data", "/var/lib/data"},
@@ -86,9 +85,8 @@ START_TEST(test_log_json__values_that_people_chose)
     longest[sizeof longest - 1] = '\0';
     ck_assert_uint_eq(strlen(LOG_VALUE(longest)), LOG_VALUE_MAX - 1);
 }
-END_TEST
 
-START_TEST(test_log_json__types)
+TEST(test_log_json__types)
 {
     expect("n=007 m=1.5 k=123456789012345 l=1234567890123456", "",
            "{\"n\":\"007\",\"m\":\"1.5\",\"k\":123456789012345,"
@@ -97,24 +95,21 @@ START_TEST(test_log_json__types)
     expect("topic=7 group=8 partition=9", "",
            "{\"topic\":\"7\",\"group\":\"8\",\"partition\":9}");
 }
-END_TEST
 
-START_TEST(test_log_json__names_are_there_once)
+TEST(test_log_json__names_are_there_once)
 {
     expect("risen level=3 node=1 node=2 node=3", "risen",
            "{\"level_\":3,\"node\":1,\"node_\":2,\"node__\":3}");
 }
-END_TEST
 
-START_TEST(test_log_json__bytes_that_are_no_text)
+TEST(test_log_json__bytes_that_are_no_text)
 {
     expect("a\tb\"c\\d\x01", "a\tb\"c\\d\x01", "{}");
     expect("\xc3\xa4\xff\xc3 x", "\xc3\xa4\xef\xbf\xbd\xef\xbf\xbd x", "{}");
     expect("\xed\xa0\x80", "\xef\xbf\xbd\xef\xbf\xbd\xef\xbf\xbd", "{}");
 }
-END_TEST
 
-START_TEST(test_log_json__any_line_is_an_object)
+TEST(test_log_json__any_line_is_an_object)
 {
     static const char some[] = " ==\"\\ab1_.\n\x01\xc3\xa4\xf0\x9f\x98\x80\xff";
     struct prng prng;
@@ -133,23 +128,4 @@ START_TEST(test_log_json__any_line_is_an_object)
     memset(line, 1, sizeof line); /* this byte has the longest JSON escape */
     line[sizeof line - 1] = '\0';
     json_decref(read_line(line));
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("log_json");
-    TCase *t = tcase_create("log_json");
-    tcase_add_test(t, test_log_json__fields);
-    tcase_add_test(t, test_log_json__values_that_people_chose);
-    tcase_add_test(t, test_log_json__types);
-    tcase_add_test(t, test_log_json__names_are_there_once);
-    tcase_add_test(t, test_log_json__bytes_that_are_no_text);
-    tcase_add_test(t, test_log_json__any_line_is_an_object);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,7 +1,6 @@
 /* The contract of object_store.h, for the directory store and the simulator's
  * bucket. With TEST_STORE_URL, that store replaces the directory store. */
 #include <arpa/inet.h>
-#include <check.h>
 #include <fcntl.h>
 #include <semaphore.h>
 #include <stdio.h>
@@ -15,6 +14,7 @@
 #include "base/env/store/store_probe.h"
 #include "base/env/store/store_threads.h"
 #include "tests/sim/sim_bucket.h"
+#include "tests/unit/support/runner/test.h"
 
 static char dir[] = "/tmp/flotilla-test-XXXXXX";
 static struct env *env;
@@ -132,8 +132,11 @@ static const char *get(const char *key, uint64_t offset, size_t length)
     return text;
 }
 
+TEST_CASE("contract", .timeout = 300, .setup = setup, .teardown = teardown);
+
 /* ---- the contract -------------------------------------------------------- */
-START_TEST(test_store__reads_ranges)
+
+TEST(test_store__reads_ranges)
 {
     EXPECT(OK, PUT, .key = "a/b", BODY("0123456789"));
     ck_assert_str_eq(get("a/b", 0, 10), "0123456789");
@@ -145,9 +148,8 @@ START_TEST(test_store__reads_ranges)
     EXPECT(OK, PUT, .key = "empty");
     ck_assert_str_eq(get("empty", 0, 5), "");
 }
-END_TEST
 
-START_TEST(test_store__joins_the_pieces_of_a_large_body)
+TEST(test_store__joins_the_pieces_of_a_large_body)
 {
     enum { SIZE = 3000001, CUT = 200003 };
     static uint8_t written[SIZE], copy[SIZE];
@@ -163,9 +165,8 @@ START_TEST(test_store__joins_the_pieces_of_a_large_body)
     ck_assert_mem_eq(copy, written + CUT, SIZE - CUT);
     ck_assert_mem_eq(copy + SIZE - CUT, written, CUT);
 }
-END_TEST
 
-START_TEST(test_store__replaces_only_without_a_condition)
+TEST(test_store__replaces_only_without_a_condition)
 {
     EXPECT(OK, PUT, .key = "k", BODY("first"), .if_absent = true);
     EXPECT(EXISTS, PUT, .key = "k", BODY("second"), .if_absent = true);
@@ -173,9 +174,8 @@ START_TEST(test_store__replaces_only_without_a_condition)
     EXPECT(OK, PUT, .key = "k", BODY("new"));
     ck_assert_str_eq(get("k", 0, 50), "new");
 }
-END_TEST
 
-START_TEST(test_store__reads_and_deletes_unusual_keys)
+TEST(test_store__reads_and_deletes_unusual_keys)
 {
     const char *key = "a b+c/=&<%41>~\xc3\xa9";
     char byte;
@@ -192,9 +192,8 @@ START_TEST(test_store__reads_and_deletes_unusual_keys)
     EXPECT(OK, DELETE, .key = key);
     EXPECT(MISSING, GET, .key = key, .length = 1, .into = &byte);
 }
-END_TEST
 
-START_TEST(test_store__lists_each_object_once_across_pages)
+TEST(test_store__lists_each_object_once_across_pages)
 {
     enum { N = 2 * OBJECT_LIST_MAX + 100 }; /* most of them in one folder */
     static const char *const folders[] = {"a/", "a-", "a/b/", "a-b/"};
@@ -224,7 +223,6 @@ START_TEST(test_store__lists_each_object_once_across_pages)
     } while (page[0] != '\0');
     ck_assert_uint_eq(n_listed, N);
 }
-END_TEST
 
 static void on_probed(struct store_probe *probe, const char *failure)
 {
@@ -242,17 +240,28 @@ static const char *probe_store(void)
     return failure;
 }
 
-START_TEST(test_store__passes_the_probe_and_keeps_nothing_of_it)
+TEST(test_store__passes_the_probe_and_keeps_nothing_of_it)
 {
     ck_assert_str_eq(probe_store(), "");
     struct object_request list = EXPECT(OK, LIST, .key = "");
     ck_assert_uint_eq(list.n_objects, 0);
     object_request_clear(&list);
 }
-END_TEST
+
+TEST_CASE("simulator", .timeout = 300, .setup = setup_simulator,
+          .teardown = teardown_simulator);
+TEST_AGAIN(test_store__reads_ranges);
+TEST_AGAIN(test_store__joins_the_pieces_of_a_large_body);
+TEST_AGAIN(test_store__replaces_only_without_a_condition);
+TEST_AGAIN(test_store__reads_and_deletes_unusual_keys);
+TEST_AGAIN(test_store__lists_each_object_once_across_pages);
+TEST_AGAIN(test_store__passes_the_probe_and_keeps_nothing_of_it);
+
+TEST_CASE("faults", .timeout = 300, .setup = setup, .teardown = teardown);
 
 /* ---- the directory store ------------------------------------------------- */
-START_TEST(test_directory__is_not_an_empty_store_while_it_is_missing)
+
+TEST(test_directory__is_not_an_empty_store_while_it_is_missing)
 {
     ck_assert_int_eq(rmdir(dir), 0);
     EXPECT(REJECTED, GET, .key = "k");
@@ -261,9 +270,8 @@ START_TEST(test_directory__is_not_an_empty_store_while_it_is_missing)
     ck_assert_ptr_nonnull(strstr(probe_store(), "create or mount it"));
     ck_assert_int_eq(mkdir(dir, 0700), 0);
 }
-END_TEST
 
-START_TEST(test_directory__rejects_keys_that_are_not_plain_paths)
+TEST(test_directory__rejects_keys_that_are_not_plain_paths)
 {
     EXPECT(OK, PUT, .key = "a/k");
     EXPECT(REJECTED, GET, .key = "a/../a/k");
@@ -271,9 +279,8 @@ START_TEST(test_directory__rejects_keys_that_are_not_plain_paths)
     EXPECT(REJECTED, DELETE, .key = "");
     EXPECT(REJECTED, GET, .key = dir);
 }
-END_TEST
 
-START_TEST(test_directory__removes_what_crashed_writers_left)
+TEST(test_directory__removes_what_crashed_writers_left)
 {
     static const char *const files[] = {
         ".incoming/old", "probe/0000000000000000", ".incoming/new",
@@ -291,7 +298,6 @@ START_TEST(test_directory__removes_what_crashed_writers_left)
         ck_assert_int_eq(access(files[i], F_OK) == 0, i >= 2);
     }
 }
-END_TEST
 
 static void work_run(struct env_work *work)
 {
@@ -305,7 +311,7 @@ static void work_done(struct env_work *work)
 }
 
 /* Opening a FIFO that has no writer hangs as a dead NFS server does. */
-START_TEST(test_directory__that_hangs_blocks_neither_disk_jobs_nor_closing)
+TEST(test_directory__that_hangs_blocks_neither_disk_jobs_nor_closing)
 {
     enum { N = 3 * STORE_THREADS_MAX };
     static struct object_request gets[N];
@@ -328,7 +334,6 @@ START_TEST(test_directory__that_hangs_blocks_neither_disk_jobs_nor_closing)
     open_store("20");
     EXPECT(UNAVAILABLE, GET, .key = "hangs");
 }
-END_TEST
 
 /* ---- a backend that misbehaves ------------------------------------------- */
 static sem_t started, resumed, destroyed;
@@ -369,7 +374,7 @@ static void use_backend(void (*run)(struct store_backend *, struct store_job *))
     store = store_threads_new(&backend, "", 600000);
 }
 
-START_TEST(test_job__does_not_touch_a_cancelled_request)
+TEST(test_job__does_not_touch_a_cancelled_request)
 {
     char text[] = "mine";
     struct object_request request = {
@@ -385,14 +390,12 @@ START_TEST(test_job__does_not_touch_a_cancelled_request)
     ck_assert_str_eq(text, "mine");
     ck_assert_int_eq(request.status, OBJECT_CANCELLED);
 }
-END_TEST
 
-START_TEST(test_probe__detects_a_store_that_changes_bytes)
+TEST(test_probe__detects_a_store_that_changes_bytes)
 {
     use_backend(run_forgetful);
     ck_assert_ptr_nonnull(strstr(probe_store(), "other bytes"));
 }
-END_TEST
 
 /* ---- a source of credentials that hangs ---------------------------------- */
 static const char *container_setting(const void *endpoint, const char *key)
@@ -402,7 +405,7 @@ static const char *container_setting(const void *endpoint, const char *key)
                                                    : NULL;
 }
 
-START_TEST(test_closing__ends_a_fetch_of_credentials)
+TEST(test_closing__ends_a_fetch_of_credentials)
 {
     struct sockaddr_in address = {.sin_family = AF_INET,
                                   .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
@@ -434,47 +437,4 @@ START_TEST(test_closing__ends_a_fetch_of_credentials)
     ck_assert_int_eq(read(peer, text, sizeof text), 0);
     close(peer);
     close(listener);
-}
-END_TEST
-
-static TCase *add_case(Suite *suite, const char *name, SFun begin, SFun end)
-{
-    TCase *tc = tcase_create(name);
-    tcase_add_checked_fixture(tc, begin, end);
-    tcase_set_timeout(tc, 300);
-    suite_add_tcase(suite, tc);
-    return tc;
-}
-
-static void add_contract(TCase *tc)
-{
-    tcase_add_test(tc, test_store__reads_ranges);
-    tcase_add_test(tc, test_store__joins_the_pieces_of_a_large_body);
-    tcase_add_test(tc, test_store__replaces_only_without_a_condition);
-    tcase_add_test(tc, test_store__reads_and_deletes_unusual_keys);
-    tcase_add_test(tc, test_store__lists_each_object_once_across_pages);
-    tcase_add_test(tc, test_store__passes_the_probe_and_keeps_nothing_of_it);
-}
-
-int main(void)
-{
-    Suite *suite = suite_create("object_store");
-    add_contract(add_case(suite, "contract", setup, teardown));
-    add_contract(
-        add_case(suite, "simulator", setup_simulator, teardown_simulator));
-    TCase *tc = add_case(suite, "faults", setup, teardown);
-    tcase_add_test(tc,
-                   test_directory__is_not_an_empty_store_while_it_is_missing);
-    tcase_add_test(tc, test_directory__rejects_keys_that_are_not_plain_paths);
-    tcase_add_test(tc, test_directory__removes_what_crashed_writers_left);
-    tcase_add_test(
-        tc, test_directory__that_hangs_blocks_neither_disk_jobs_nor_closing);
-    tcase_add_test(tc, test_job__does_not_touch_a_cancelled_request);
-    tcase_add_test(tc, test_probe__detects_a_store_that_changes_bytes);
-    tcase_add_test(tc, test_closing__ends_a_fetch_of_credentials);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

@@ -1,17 +1,19 @@
 /* The pure parts of the S3 client: signatures, addresses and times. */
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/env/store/s3_address.h"
 #include "base/env/store/s3_parse.h"
 #include "base/env/store/sigv4.h"
+#include "tests/unit/support/runner/test.h"
 
 #define EMPTY "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
 
 static struct arena arena;
 
-START_TEST(test_sigv4__matches_the_example_of_the_s3_reference)
+TEST_CASE("s3", .timeout = 60);
+
+TEST(test_sigv4__matches_the_example_of_the_s3_reference)
 {
     const char *hash_header = "x-amz-content-sha256:" EMPTY;
     const char *headers[] = {"host:examplebucket.s3.amazonaws.com",
@@ -35,7 +37,6 @@ START_TEST(test_sigv4__matches_the_example_of_the_s3_reference)
     ck_assert_str_eq(sigv4_encode(&arena, "a/ +~\xc3", true), "a/%20%2B~%C3");
     ck_assert_str_eq(sigv4_encode(&arena, "a/=", false), "a%2F%3D");
 }
-END_TEST
 
 static const struct example {
     const char *url, *key, *value;
@@ -67,7 +68,8 @@ static const char *setting(const void *arg, const char *key)
     return strcmp(key, example->key) == 0 ? example->value : NULL;
 }
 
-START_TEST(test_s3_address__combines_the_settings)
+TEST(test_s3_address__combines_the_settings, 0,
+     sizeof examples / sizeof *examples)
 {
     const struct example *example = &examples[_i];
     const struct store_settings settings = {example->url, setting, example};
@@ -81,7 +83,6 @@ START_TEST(test_s3_address__combines_the_settings)
         example->expected);
     ck_assert(problem == NULL || strstr(problem, example->key) != NULL);
 }
-END_TEST
 
 /* Nothing here connects to an address, or resolves it. */
 static struct s3_address address_with(const char *key, const char *value)
@@ -114,7 +115,8 @@ static const struct {
      "https://sts.eusc-de-east-1.amazonaws.eu"},
 };
 
-START_TEST(test_s3_address__follows_the_fips_and_dual_stack_variables)
+TEST(test_s3_address__follows_the_fips_and_dual_stack_variables, 0,
+     sizeof variants / sizeof *variants)
 {
     clearenv();
     setenv("AWS_USE_FIPS_ENDPOINT", variants[_i].fips, 1);
@@ -124,9 +126,8 @@ START_TEST(test_s3_address__follows_the_fips_and_dual_stack_variables)
     ck_assert_pstr_eq(a.sts_url, variants[_i].sts_url);
     ck_assert_ptr_null(a.ignored);
 }
-END_TEST
 
-START_TEST(test_s3_address__an_endpoint_overrides_the_variables)
+TEST(test_s3_address__an_endpoint_overrides_the_variables)
 {
     clearenv();
     setenv("AWS_USE_FIPS_ENDPOINT", "true", 1);
@@ -134,7 +135,6 @@ START_TEST(test_s3_address__an_endpoint_overrides_the_variables)
     ck_assert_str_eq(a.host, "own");
     ck_assert_str_eq(a.ignored, "AWS_USE_FIPS_ENDPOINT");
 }
-END_TEST
 
 #define REGIONAL "https://s3.us-east-1.amazonaws.com"
 static const struct {
@@ -159,7 +159,8 @@ static const struct {
     {"", "https://ec2-1.compute-1.amazonaws.com/k", NULL},
 };
 
-START_TEST(test_s3_address__a_redirect_reaches_no_other_party)
+TEST(test_s3_address__a_redirect_reaches_no_other_party, 0,
+     sizeof redirects / sizeof *redirects)
 {
     clearenv();
     struct s3_address to,
@@ -169,9 +170,8 @@ START_TEST(test_s3_address__a_redirect_reaches_no_other_party)
     ck_assert_pstr_eq(follows ? to.origin : NULL, redirects[_i].origin);
     ck_assert(!follows || strcmp(to.path, from.path) == 0);
 }
-END_TEST
 
-START_TEST(test_s3_parse__a_time_has_a_zone)
+TEST(test_s3_parse__a_time_has_a_zone)
 {
     static const char *const same[] = {
         "1970-01-02T00:00:00",        "1970-01-02T00:00:00.123456Z",
@@ -181,28 +181,4 @@ START_TEST(test_s3_parse__a_time_has_a_zone)
         ck_assert_int_eq(s3_parse_time(same[i]), 86400000);
     }
     ck_assert_int_eq(s3_parse_time("1970-01-02T00:00:00+x"), -1);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("s3");
-    TCase *tc = tcase_create("s3");
-    tcase_set_timeout(tc, 60);
-    tcase_add_test(tc, test_sigv4__matches_the_example_of_the_s3_reference);
-    tcase_add_loop_test(tc, test_s3_address__combines_the_settings, 0,
-                        sizeof examples / sizeof *examples);
-    tcase_add_loop_test(
-        tc, test_s3_address__follows_the_fips_and_dual_stack_variables, 0,
-        sizeof variants / sizeof *variants);
-    tcase_add_test(tc, test_s3_address__an_endpoint_overrides_the_variables);
-    tcase_add_loop_test(tc, test_s3_address__a_redirect_reaches_no_other_party,
-                        0, sizeof redirects / sizeof *redirects);
-    tcase_add_test(tc, test_s3_parse__a_time_has_a_zone);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

@@ -1,6 +1,5 @@
 /* Where env_fs_sync may use syncfs. The kernel's responses are replaced, so the
  * results do not depend on the machine. */
-#include <check.h>
 #include <errno.h>
 #include <linux/magic.h>
 #include <pthread.h>
@@ -15,6 +14,7 @@
 #include "base/env/env.h"
 #include "base/env/env_uv.h"
 #include "base/limits.h"
+#include "tests/unit/support/runner/test.h"
 
 static const struct system {
     const char *kernel;
@@ -88,7 +88,10 @@ static bool covers(const char *path)
     return result;
 }
 
-START_TEST(test_syncfs__is_used_only_where_it_is_reliable)
+TEST_CASE("syncfs", .timeout = 60, .setup = setup, .teardown = teardown);
+
+TEST(test_syncfs__is_used_only_where_it_is_reliable, 0,
+     sizeof systems / sizeof *systems)
 {
     char lock[LIMIT_PATH];
     current = &systems[_i];
@@ -100,11 +103,10 @@ START_TEST(test_syncfs__is_used_only_where_it_is_reliable)
     ck_assert_int_eq(covers(lock), current->trusted);
     ck_assert(!covers("/proc/self/stat"));
 }
-END_TEST
 
 /* A descriptor opened later would not report write-back errors from before it
  * was opened. */
-START_TEST(test_syncfs__uses_a_descriptor_opened_with_the_lock)
+TEST(test_syncfs__uses_a_descriptor_opened_with_the_lock)
 {
     int next = dup(0);
     close(next);
@@ -117,16 +119,14 @@ START_TEST(test_syncfs__uses_a_descriptor_opened_with_the_lock)
     ck_assert_int_eq(env_fs_sync(env, dir), ERR_OK);
     ck_assert_int_eq(synced, first);
 }
-END_TEST
 
-START_TEST(test_syncfs__does_not_succeed_after_another_caller_got_the_error)
+TEST(test_syncfs__does_not_succeed_after_another_caller_got_the_error, 0, 2)
 {
     ck_assert_int_eq(env_dir_lock(env, dir), ERR_OK);
     next_error = _i == 0 ? ENOSPC : EIO;
     ck_assert_int_eq(env_fs_sync(env, dir), _i == 0 ? ERR_NOSPACE : ERR_IO);
     ck_assert_int_eq(env_fs_sync(env, dir), ERR_UNSUPPORTED);
 }
-END_TEST
 
 struct caller {
     pthread_t thread;
@@ -154,7 +154,7 @@ static bool is_asleep(const struct caller *c)
 
 /* The sync in progress may have missed their writes, so they need a second one.
  * If that fails (_i = 1), none of them succeeds. */
-START_TEST(test_syncfs__is_shared_by_callers_that_wait)
+TEST(test_syncfs__is_shared_by_callers_that_wait, 0, 2)
 {
     enum { CALLERS = 8 };
     static struct caller callers[CALLERS];
@@ -174,26 +174,4 @@ START_TEST(test_syncfs__is_shared_by_callers_that_wait)
         ck_assert_int_eq(callers[i].status == ERR_OK, i == 0 || _i == 0);
     }
     ck_assert_int_eq(n_syncs, 2);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("syncfs");
-    TCase *tc = tcase_create("syncfs");
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_set_timeout(tc, 60);
-    tcase_add_loop_test(tc, test_syncfs__is_used_only_where_it_is_reliable, 0,
-                        sizeof systems / sizeof *systems);
-    tcase_add_test(tc, test_syncfs__uses_a_descriptor_opened_with_the_lock);
-    tcase_add_loop_test(
-        tc, test_syncfs__does_not_succeed_after_another_caller_got_the_error, 0,
-        2);
-    tcase_add_loop_test(tc, test_syncfs__is_shared_by_callers_that_wait, 0, 2);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

@@ -1,8 +1,8 @@
 /* The thread pool: limits, cancellation, and closing while a job hangs. */
-#include <check.h>
 #include <semaphore.h>
 
 #include "base/env/threads/thread_pool.h"
+#include "tests/unit/support/runner/test.h"
 
 #define LONG_MS 60000 /* longer than the test's timeout */
 
@@ -59,17 +59,18 @@ static void finish(int n)
     ck_assert_int_eq(sem_trywait(&closed), 0);
 }
 
-START_TEST(test_unused__starts_no_thread)
+TEST_CASE("thread_pool", .timeout = 30, .setup = setup);
+
+TEST(test_unused__starts_no_thread)
 {
     ck_assert(!thread_pool_grow_if_stuck(&pool, 0, 1));
     thread_pool_wait(&pool, LONG_MS);
     finish(0);
     ck_assert_int_eq(n_exited, 0);
 }
-END_TEST
 
 /* Cancels the first, the middle or the last of the queue. */
-START_TEST(test_cancel__keeps_the_order_of_the_others)
+TEST(test_cancel__keeps_the_order_of_the_others, 1, 4)
 {
     struct env_work *cancelled = &jobs[_i];
     start(&jobs[0]);
@@ -90,9 +91,8 @@ START_TEST(test_cancel__keeps_the_order_of_the_others)
     ck_assert_int_eq(n_ran, 4);
     ck_assert_int_eq(n_exited, 1);
 }
-END_TEST
 
-START_TEST(test_no_queue__rejects_a_job_beyond_the_size)
+TEST(test_no_queue__rejects_a_job_beyond_the_size)
 {
     pool.no_queue = true;
     start(&jobs[0]);
@@ -100,9 +100,8 @@ START_TEST(test_no_queue__rejects_a_job_beyond_the_size)
     finish(1);
     ck_assert_int_eq(n_ran, 1);
 }
-END_TEST
 
-START_TEST(test_no_thread__rejects_the_job)
+TEST(test_no_thread__rejects_the_job)
 {
     pool.stack_bytes = SIZE_MAX / 2;
     ck_assert(!thread_pool_submit(&pool, &jobs[0]));
@@ -111,9 +110,8 @@ START_TEST(test_no_thread__rejects_the_job)
     finish(1);
     ck_assert_int_eq(n_ran, 1);
 }
-END_TEST
 
-START_TEST(test_idle__threads_exit_and_start_again)
+TEST(test_idle__threads_exit_and_start_again, 0, 2)
 {
     pool.idle_ms = (uint64_t)_i;
     for (int i = 1; i <= 2; i++) {
@@ -124,9 +122,8 @@ START_TEST(test_idle__threads_exit_and_start_again)
     }
     finish(0);
 }
-END_TEST
 
-START_TEST(test_stuck__adds_a_limited_number_of_threads)
+TEST(test_stuck__adds_a_limited_number_of_threads)
 {
     start(&jobs[0]);
     ck_assert(thread_pool_submit(&pool, &jobs[1]));
@@ -139,9 +136,8 @@ START_TEST(test_stuck__adds_a_limited_number_of_threads)
     finish(2);
     ck_assert_int_eq(n_exited, 2);
 }
-END_TEST
 
-START_TEST(test_close__is_completed_by_a_thread_that_hung)
+TEST(test_close__is_completed_by_a_thread_that_hung)
 {
     pool.idle_ms = THREAD_POOL_FOREVER;
     start(&jobs[0]);
@@ -150,26 +146,4 @@ START_TEST(test_close__is_completed_by_a_thread_that_hung)
     sem_post(&gate);
     sem_wait(&closed);
     ck_assert_int_eq(n_exited, 1);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("thread_pool");
-    TCase *tc = tcase_create("thread_pool");
-    tcase_set_timeout(tc, 30);
-    tcase_add_checked_fixture(tc, setup, NULL);
-    tcase_add_test(tc, test_unused__starts_no_thread);
-    tcase_add_loop_test(tc, test_cancel__keeps_the_order_of_the_others, 1, 4);
-    tcase_add_test(tc, test_no_queue__rejects_a_job_beyond_the_size);
-    tcase_add_test(tc, test_no_thread__rejects_the_job);
-    tcase_add_loop_test(tc, test_idle__threads_exit_and_start_again, 0, 2);
-    tcase_add_test(tc, test_stuck__adds_a_limited_number_of_threads);
-    tcase_add_test(tc, test_close__is_completed_by_a_thread_that_hung);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

@@ -1,8 +1,6 @@
 /* Certificates and keys in the forms that users have, and the errors for
  * invalid ones. */
-#include <check.h>
 #include <openssl/ssl.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/mem.h"
@@ -10,6 +8,7 @@
 #include "base/tls/tls_generate.h"
 #include "base/tls/tls_session.h"
 #include "tests/unit/support/jks_maker.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/tls_keys.h"
 
 #define NOW_MS INT64_C(1900000000000)
@@ -55,7 +54,9 @@ static void expect(const char *refusal)
     ck_assert_int_eq(why[strlen(why) - 1], '.');
 }
 
-START_TEST(test_pem__in_any_order)
+TEST_CASE("tls", .setup = setup, .teardown = teardown);
+
+TEST(test_pem__in_any_order, 0, 2)
 {
     if (_i == 0) {
         tls_put_key(&chain, &own, NULL);
@@ -76,11 +77,10 @@ START_TEST(test_pem__in_any_order)
     options.chain.format = TLS_PKCS12;
     expect("not a PKCS12 store");
 }
-END_TEST
 
 /* The chain has an expired CA certificate, and clients have its renewed
  * version. */
-START_TEST(test_pem__behind_an_old_authority)
+TEST(test_pem__behind_an_old_authority)
 {
     struct tls_pair old =
         tls_pair_new("authority", NULL, NOW_MS - 9 * TLS_DAY_MS, 1);
@@ -94,10 +94,9 @@ START_TEST(test_pem__behind_an_old_authority)
     tls_pair_free(&old);
     tls_pair_free(&new);
 }
-END_TEST
 
 /* PEM text as it appears in a setting, with spaces instead of line breaks. */
-START_TEST(test_pem__in_one_line)
+TEST(test_pem__in_one_line)
 {
     tls_put_certificate(&chain, &own);
     tls_put_certificate(&chain, &authority);
@@ -113,9 +112,8 @@ START_TEST(test_pem__in_one_line)
     expect(NULL);
     tls_context_free(context);
 }
-END_TEST
 
-START_TEST(test_pem__with_a_password)
+TEST(test_pem__with_a_password)
 {
     tls_put_certificate(&chain, &own);
     tls_put_key(&chain, &own, "open sesame");
@@ -127,9 +125,8 @@ START_TEST(test_pem__with_a_password)
     options.chain.password = NULL;
     expect("ssl.key.password is not set");
 }
-END_TEST
 
-START_TEST(test_pem__that_is_no_good)
+TEST(test_pem__that_is_no_good)
 {
     expect("no certificate");
     tls_put_certificate(&chain, &own);
@@ -143,10 +140,9 @@ START_TEST(test_pem__that_is_no_good)
     buffer_append(&chain, "-----BEGIN CERTIFICATE-----", 27);
     expect("no certificate");
 }
-END_TEST
 
 /* PEM text that was copied from a YAML file, or saved on Windows. */
-START_TEST(test_pem__behind_blanks)
+TEST(test_pem__behind_blanks)
 {
     struct buffer plain = {0};
     tls_put_certificate(&plain, &own);
@@ -163,11 +159,10 @@ START_TEST(test_pem__behind_blanks)
     expect(NULL);
     tls_context_free(context);
 }
-END_TEST
 
 /* A partly written file is rejected too, or certificates would silently be
  * missing. */
-START_TEST(test_pem__of_which_some_is_damaged)
+TEST(test_pem__of_which_some_is_damaged)
 {
     tls_put_key(&chain, &own, NULL);
     tls_put_certificate(&chain, &own);
@@ -179,9 +174,8 @@ START_TEST(test_pem__of_which_some_is_damaged)
     chain.data[whole + 100] = '!';
     expect("corrupt or truncated");
 }
-END_TEST
 
-START_TEST(test_pkcs12__with_a_password)
+TEST(test_pkcs12__with_a_password)
 {
     tls_put_pkcs12(&chain, &own, &authority, "open sesame");
     options.chain.password = "open sesame";
@@ -199,10 +193,9 @@ START_TEST(test_pkcs12__with_a_password)
     chain.size /= 2;
     expect("cannot be read");
 }
-END_TEST
 
 /* A truststore without encryption or a MAC loads with or without a password. */
-START_TEST(test_pkcs12__without_a_seal)
+TEST(test_pkcs12__without_a_seal)
 {
     struct buffer trust = {0};
     tls_put_certificate(&chain, &own);
@@ -218,9 +211,8 @@ START_TEST(test_pkcs12__without_a_seal)
     tls_context_free(context);
     buffer_free(&trust);
 }
-END_TEST
 
-START_TEST(test_jks__passwords)
+TEST(test_jks__passwords)
 {
     jks_put(&chain, &authority, &own, "open sesame", "key sesame");
     options.chain.password = "wrong sesame";
@@ -236,9 +228,8 @@ START_TEST(test_jks__passwords)
     ck_assert_int_eq(tls_context_expires_ms(context), NOW_MS + 20 * TLS_DAY_MS);
     tls_context_free(context);
 }
-END_TEST
 
-START_TEST(test_jks__rejects_truncation_and_corruption)
+TEST(test_jks__rejects_truncation_and_corruption)
 {
     jks_put(&chain, &authority, &own, "sesame", "sesame");
     options.chain.password = "sesame";
@@ -254,17 +245,15 @@ START_TEST(test_jks__rejects_truncation_and_corruption)
     expect(NULL);
     tls_context_free(context);
 }
-END_TEST
 
-START_TEST(test_jceks__is_to_be_converted)
+TEST(test_jceks__is_to_be_converted)
 {
     static const uint8_t jceks[] = {0xce, 0xce, 0xce, 0xce, 0, 0, 0, 2};
     buffer_append(&chain, jceks, sizeof jceks);
     expect("-deststoretype PKCS12");
 }
-END_TEST
 
-START_TEST(test_trust__of_clients)
+TEST(test_trust__of_clients)
 {
     struct buffer trust = {0};
     tls_put_certificate(&chain, &own);
@@ -285,9 +274,8 @@ START_TEST(test_trust__of_clients)
     expect("no certificate in TRUST");
     buffer_free(&trust);
 }
-END_TEST
 
-START_TEST(test_ciphers__by_their_names_at_iana)
+TEST(test_ciphers__by_their_names_at_iana, 0, 6)
 {
     static const struct {
         const char *names;
@@ -311,11 +299,10 @@ START_TEST(test_ciphers__by_their_names_at_iana)
     expect(cases[_i].refusal);
     tls_context_free(context);
 }
-END_TEST
 
 /* Java writes attribute types outside RFC 2253 as an OID and the encoded
  * value. */
-START_TEST(test_name__as_java_writes_it)
+TEST(test_name__as_java_writes_it)
 {
     static const unsigned char utf8[] = "J\xc3\xbcrgen + Co";
     X509_NAME *name = X509_NAME_new();
@@ -331,7 +318,6 @@ START_TEST(test_name__as_java_writes_it)
     mem_free(text);
     X509_NAME_free(name);
 }
-END_TEST
 
 static void add_name(X509_NAME *name, const char *kind, const char *value,
                      int set)
@@ -342,7 +328,7 @@ static void add_name(X509_NAME *name, const char *kind, const char *value,
 
 /* The expected text is what Java 17's X500Principal.getName returns for the
  * same certificate. */
-START_TEST(test_name__escaped_as_java_does)
+TEST(test_name__escaped_as_java_does)
 {
     X509_NAME *name = X509_NAME_new();
     add_name(name, "O", "a=b #c", 0);
@@ -355,7 +341,6 @@ START_TEST(test_name__escaped_as_java_does)
     mem_free(text);
     X509_NAME_free(name);
 }
-END_TEST
 
 /* ---- generated certificates ---------------------------------------------- */
 /* Passes one side's output to the other. */
@@ -369,7 +354,7 @@ static enum tls_result deliver(struct tls_session *from, struct tls_session *to)
     return r;
 }
 
-START_TEST(test_made__is_believed_at_its_hosts)
+TEST(test_made__is_believed_at_its_hosts, 0, 5)
 {
     static const struct {
         const char *host;
@@ -407,35 +392,4 @@ START_TEST(test_made__is_believed_at_its_hosts)
     tls_session_free(caller);
     tls_context_free(context);
     buffer_free(&ca);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("tls");
-    TCase *t = tcase_create("tls");
-    tcase_add_checked_fixture(t, setup, teardown);
-    tcase_add_loop_test(t, test_pem__in_any_order, 0, 2);
-    tcase_add_test(t, test_pem__behind_an_old_authority);
-    tcase_add_test(t, test_pem__in_one_line);
-    tcase_add_test(t, test_pem__with_a_password);
-    tcase_add_test(t, test_pem__that_is_no_good);
-    tcase_add_test(t, test_pem__behind_blanks);
-    tcase_add_test(t, test_pem__of_which_some_is_damaged);
-    tcase_add_test(t, test_pkcs12__with_a_password);
-    tcase_add_test(t, test_pkcs12__without_a_seal);
-    tcase_add_test(t, test_jks__passwords);
-    tcase_add_test(t, test_jks__rejects_truncation_and_corruption);
-    tcase_add_test(t, test_jceks__is_to_be_converted);
-    tcase_add_test(t, test_trust__of_clients);
-    tcase_add_loop_test(t, test_ciphers__by_their_names_at_iana, 0, 6);
-    tcase_add_test(t, test_name__as_java_writes_it);
-    tcase_add_test(t, test_name__escaped_as_java_does);
-    tcase_add_loop_test(t, test_made__is_believed_at_its_hosts, 0, 5);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

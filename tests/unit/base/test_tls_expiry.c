@@ -1,9 +1,9 @@
 /* Which certificate of a chain or a truststore counts for its expiry. */
-#include <check.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/tls/tls_expiry.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/tls_keys.h"
 
 #define NOW_MS INT64_C(1900000000000)
@@ -92,7 +92,9 @@ static void expect_trust(const char *name, int days)
     expect(e, name, days);
 }
 
-START_TEST(test_chain__its_first_certificate_to_expire_counts)
+TEST_CASE("tls_expiry", .timeout = 60, .teardown = teardown);
+
+TEST(test_chain__its_first_certificate_to_expire_counts, 0, 3)
 {
     struct tls_pair *root = authority("root", NULL, _i == 0 ? 2 : 300);
     struct tls_pair *middle = authority("middle", root, _i == 1 ? 3 : 200);
@@ -105,9 +107,8 @@ START_TEST(test_chain__its_first_certificate_to_expire_counts)
     expect(tls_peer_expiry(load()), names[_i], days[_i]);
     expect(tls_chain_expiry(context, NULL, 0), names[_i], days[_i]);
 }
-END_TEST
 
-START_TEST(test_chain__a_renewed_root_counts_only_with_the_same_key)
+TEST(test_chain__a_renewed_root_counts_only_with_the_same_key)
 {
     struct tls_pair *old = authority("root", NULL, 2);
     own_certificate(old);
@@ -117,9 +118,8 @@ START_TEST(test_chain__a_renewed_root_counts_only_with_the_same_key)
     tls_put_certificate(&trust, renewed(old, 50));
     expect(tls_peer_expiry(load()), "root", 50);
 }
-END_TEST
 
-START_TEST(test_chain__peers_ignore_the_root_in_the_keystore)
+TEST(test_chain__peers_ignore_the_root_in_the_keystore)
 {
     struct tls_pair *old = authority("root", NULL, 2);
     own_certificate(old);
@@ -128,9 +128,8 @@ START_TEST(test_chain__peers_ignore_the_root_in_the_keystore)
     expect(tls_peer_expiry(load()), "root", 2);
     expect(tls_chain_expiry(context, NULL, 0), "root", 50);
 }
-END_TEST
 
-START_TEST(test_chain__a_root_that_signed_after_its_expiry_was_renewed)
+TEST(test_chain__a_root_that_signed_after_its_expiry_was_renewed, 0, 2)
 {
     struct tls_pair *root = authority("root", NULL, _i == 0 ? 2 : -30);
     own_certificate(root);
@@ -138,9 +137,8 @@ START_TEST(test_chain__a_root_that_signed_after_its_expiry_was_renewed)
     expect(tls_chain_expiry(load(), NULL, 0), _i == 0 ? "root" : "own",
            _i == 0 ? 2 : 100);
 }
-END_TEST
 
-START_TEST(test_trust__expired_and_renewed_authorities_do_not_count)
+TEST(test_trust__expired_and_renewed_authorities_do_not_count)
 {
     tls_put_certificate(&trust, authority("older", NULL, -9));
     tls_put_certificate(&trust, authority("old", NULL, -5));
@@ -151,9 +149,8 @@ START_TEST(test_trust__expired_and_renewed_authorities_do_not_count)
     tls_put_certificate(&trust, authority("a", NULL, 90));
     expect_trust("b", 40);
 }
-END_TEST
 
-START_TEST(test_trust__a_public_bundle_lasts_as_long_as_its_last_authority)
+TEST(test_trust__a_public_bundle_lasts_as_long_as_its_last_authority)
 {
     for (int i = 1; i <= TLS_PRIVATE_CAS_MAX; i++) {
         char name[16];
@@ -164,9 +161,8 @@ START_TEST(test_trust__a_public_bundle_lasts_as_long_as_its_last_authority)
     tls_put_certificate(&trust, authority("last", NULL, 99));
     expect_trust("last", 99);
 }
-END_TEST
 
-START_TEST(test_self__needs_its_authority_its_host_and_the_right_time)
+TEST(test_self__needs_its_authority_its_host_and_the_right_time)
 {
     struct tls_pair *root = authority("root", NULL, 2);
     own_certificate(root);
@@ -179,30 +175,4 @@ START_TEST(test_self__needs_its_authority_its_host_and_the_right_time)
     ck_assert_ptr_nonnull(tls_self_rejection(context, "localhost", later_ms));
     tls_put_certificate(&trust, renewed(root, 50));
     ck_assert_ptr_null(tls_self_rejection(load(), "localhost", later_ms));
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("tls_expiry");
-    TCase *c = tcase_create("tls_expiry");
-    tcase_add_checked_fixture(c, NULL, teardown);
-    tcase_set_timeout(c, 60);
-    tcase_add_loop_test(c, test_chain__its_first_certificate_to_expire_counts,
-                        0, 3);
-    tcase_add_test(c, test_chain__a_renewed_root_counts_only_with_the_same_key);
-    tcase_add_test(c, test_chain__peers_ignore_the_root_in_the_keystore);
-    tcase_add_loop_test(
-        c, test_chain__a_root_that_signed_after_its_expiry_was_renewed, 0, 2);
-    tcase_add_test(c, test_trust__expired_and_renewed_authorities_do_not_count);
-    tcase_add_test(
-        c, test_trust__a_public_bundle_lasts_as_long_as_its_last_authority);
-    tcase_add_test(c,
-                   test_self__needs_its_authority_its_host_and_the_right_time);
-    suite_add_tcase(s, c);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? 0 : 1;
 }

@@ -1,6 +1,5 @@
 /* Errors of the write-back that follows each slice of a scheduled write. The
  * kernel's response is replaced. */
-#include <check.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -9,6 +8,7 @@
 #include "base/env/env.h"
 #include "base/env/env_uv.h"
 #include "base/env/scheduler/io_slice.h"
+#include "tests/unit/support/runner/test.h"
 
 static int next_error;
 static char path[] = "/tmp/flotilla-test-XXXXXX";
@@ -54,8 +54,10 @@ static enum err make_durable(bool by_writing)
                       : env_file_sync(file);
 }
 
+TEST_CASE("write_back", .timeout = 60, .setup = setup, .teardown = teardown);
+
 /* Copy-on-write file systems find out only then that they are full. */
-START_TEST(test_write_back__a_full_disk_fails_the_next_fsync_only)
+TEST(test_write_back__a_full_disk_fails_the_next_fsync_only, 0, 2)
 {
     ck_assert_int_eq(write_scheduled(ENOSPC), ERR_NOSPACE);
     ck_assert_int_eq(write_scheduled(0), ERR_OK);
@@ -63,30 +65,11 @@ START_TEST(test_write_back__a_full_disk_fails_the_next_fsync_only)
     ck_assert_int_eq(write_scheduled(0), ERR_OK);
     ck_assert_int_eq(make_durable(_i), ERR_OK);
 }
-END_TEST
 
-START_TEST(test_write_back__an_io_error_is_permanent)
+TEST(test_write_back__an_io_error_is_permanent, 0, 2)
 {
     ck_assert_int_eq(write_scheduled(EIO), ERR_IO);
     ck_assert_int_eq(make_durable(_i), ERR_IO);
     ck_assert_int_eq(write_scheduled(0), ERR_IO);
     ck_assert_int_eq(make_durable(_i), ERR_IO);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("write_back");
-    TCase *tc = tcase_create("write_back");
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_set_timeout(tc, 60);
-    tcase_add_loop_test(
-        tc, test_write_back__a_full_disk_fails_the_next_fsync_only, 0, 2);
-    tcase_add_loop_test(tc, test_write_back__an_io_error_is_permanent, 0, 2);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

@@ -1,9 +1,8 @@
 /* Reloading a running broker's configuration. */
-#include <check.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "broker/broker_impl.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/unit_broker.h"
 
 #define SHARDS 3
@@ -106,7 +105,9 @@ static void expect_retention(int64_t ms)
     }
 }
 
-START_TEST(test_reconfigure__reaches_every_shard)
+TEST_CASE("reconfigure", .timeout = 60);
+
+TEST(test_reconfigure__reaches_every_shard)
 {
     begin();
     expect_retention(604800000);
@@ -123,10 +124,9 @@ START_TEST(test_reconfigure__reaches_every_shard)
         1);
     sim_free(sim);
 }
-END_TEST
 
 /* Several reloads in a row, also back to the default. The last one wins. */
-START_TEST(test_reconfigure__many_at_once)
+TEST(test_reconfigure__many_at_once)
 {
     begin();
     reconfigure(PROPERTIES "log.retention.ms=1000\n");
@@ -140,10 +140,9 @@ START_TEST(test_reconfigure__many_at_once)
     expect_retention(604800000);
     sim_free(sim);
 }
-END_TEST
 
 /* SIGHUP may come at any time. */
-START_TEST(test_reconfigure__while_it_starts_and_stops)
+TEST(test_reconfigure__while_it_starts_and_stops)
 {
     for (uint64_t us = 0; us < 40000; us += 500) {
         sim = sim_new(1);
@@ -164,21 +163,4 @@ START_TEST(test_reconfigure__while_it_starts_and_stops)
         broker_free(unit.broker);
         sim_free(sim);
     }
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("reconfigure");
-    TCase *t = tcase_create("reconfigure");
-    tcase_set_timeout(t, 60);
-    tcase_add_test(t, test_reconfigure__reaches_every_shard);
-    tcase_add_test(t, test_reconfigure__many_at_once);
-    tcase_add_test(t, test_reconfigure__while_it_starts_and_stops);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

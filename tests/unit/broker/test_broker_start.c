@@ -1,10 +1,10 @@
 /* One or all of three brokers restart after kill -9. Checks how soon partitions
  * have leaders, and that no running leader is deposed. */
-#include <check.h>
 #include <stdio.h>
 
 #include "broker/shard/shard.h"
 #include "raft/host/stats.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/unit_broker.h"
 
 #define BROKERS 3
@@ -75,7 +75,9 @@ static void kill_one(struct unit_broker *b)
     b->ready = false;
 }
 
-START_TEST(test_broker_start__all_come_back)
+TEST_CASE("broker_start", .timeout = 300);
+
+TEST(test_broker_start__all_come_back)
 {
     for (uint64_t seed = 1; seed <= 10; seed++) {
         begin(seed);
@@ -91,7 +93,6 @@ START_TEST(test_broker_start__all_come_back)
         sim_free(sim);
     }
 }
-END_TEST
 
 /* Counts the elections won and the terms entered by the brokers that stayed
  * up. */
@@ -106,7 +107,7 @@ static uint64_t n_changes(void)
 
 /* The returning broker deposes no leader. It gets its preferred partitions back
  * later. */
-START_TEST(test_broker_start__one_comes_back)
+TEST(test_broker_start__one_comes_back)
 {
     for (uint64_t seed = 1; seed <= 10; seed++) {
         begin(seed);
@@ -121,20 +122,4 @@ START_TEST(test_broker_start__one_comes_back)
         ck_assert_int_eq(n_led(), PARTITIONS);
         sim_free(sim);
     }
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("broker_start");
-    TCase *c = tcase_create("broker_start");
-    tcase_set_timeout(c, 300);
-    tcase_add_test(c, test_broker_start__all_come_back);
-    tcase_add_test(c, test_broker_start__one_comes_back);
-    suite_add_tcase(suite, c);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

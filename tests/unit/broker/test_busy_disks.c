@@ -1,5 +1,4 @@
 /* Three brokers with several shards, on healthy disks of limited bandwidth. */
-#include <check.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -10,6 +9,7 @@
 #include "broker/shard/copy_rate.h"
 #include "partition/partition_impl.h"
 #include "partition/record/batch.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/unit_broker.h"
 
 #define BROKERS 3
@@ -160,7 +160,9 @@ static int n_led(int at)
     return n;
 }
 
-START_TEST(test_busy_disks__leadership_returns_after_the_catch_up)
+TEST_CASE("busy_disks", .timeout = 600);
+
+TEST(test_busy_disks__leadership_returns_after_the_catch_up)
 {
     begin(4, "");
     unit_broker_create(sim, &units[0], "t", PARTITIONS);
@@ -193,7 +195,6 @@ START_TEST(test_busy_disks__leadership_returns_after_the_catch_up)
     ck_assert_uint_lt(longest_wait_ns, SIM_S);
     sim_free(sim);
 }
-END_TEST
 
 static bool small_ones_have_caught_up(void *arg)
 {
@@ -208,7 +209,7 @@ static bool small_ones_have_caught_up(void *arg)
     return true;
 }
 
-START_TEST(test_busy_disks__a_small_backlog_does_not_wait_for_large_ones)
+TEST(test_busy_disks__a_small_backlog_does_not_wait_for_large_ones)
 {
     begin(1, "log.buffer.bytes=8388608\n");
     unit_broker_create(sim, &units[0], "t", PARTITIONS);
@@ -232,10 +233,9 @@ START_TEST(test_busy_disks__a_small_backlog_does_not_wait_for_large_ones)
     ck_assert_uint_lt(bytes_of(2, IO_COPY) / 2, 50 * MB);
     sim_free(sim);
 }
-END_TEST
 
 /* Every two seconds, all shards flush what would occupy the disk for 0.4 s. */
-START_TEST(test_busy_disks__commits_do_not_queue_behind_a_flush)
+TEST(test_busy_disks__commits_do_not_queue_behind_a_flush)
 {
     begin(8, "wal.file.bytes=8388608\nwal.apart.bytes=100000000\n");
     unit_broker_create(sim, &units[0], "t", PARTITIONS);
@@ -251,9 +251,8 @@ START_TEST(test_busy_disks__commits_do_not_queue_behind_a_flush)
     ck_assert_uint_lt(longest_wait_ns, 80 * SIM_MS);
     sim_free(sim);
 }
-END_TEST
 
-START_TEST(test_busy_disks__evenly_loaded_partitions_do_not_roll_together)
+TEST(test_busy_disks__evenly_loaded_partitions_do_not_roll_together)
 {
     const uint64_t full = 20 * MB, partitions = 3;
     uint64_t previous = 0;
@@ -277,7 +276,6 @@ START_TEST(test_busy_disks__evenly_loaded_partitions_do_not_roll_together)
     }
     sim_free(sim);
 }
-END_TEST
 
 /* ---- limits do not depend on the shards ---------------------------------- */
 static bool change_done;
@@ -325,7 +323,7 @@ static uint64_t move_to_first(int n_brokers)
     return sim_now_ns(sim) - began_ns;
 }
 
-START_TEST(test_busy_disks__one_move_gets_the_whole_limit)
+TEST(test_busy_disks__one_move_gets_the_whole_limit, 0, 2)
 {
     begin(_i == 0 ? 1 : 16, "moves.bytes.per.second=4000000\n");
     unit_broker_create(sim, &units[0], "t", 1);
@@ -338,7 +336,6 @@ START_TEST(test_busy_disks__one_move_gets_the_whole_limit)
     ck_assert_uint_lt(ns, 9 * SIM_S);
     sim_free(sim);
 }
-END_TEST
 
 static void keep_rate_low(struct env *env, void *arg)
 {
@@ -349,7 +346,7 @@ static void keep_rate_low(struct env *env, void *arg)
 }
 
 /* The log grows by 2.5 MB/s, far above the adaptive rate. */
-START_TEST(test_busy_disks__a_move_overtakes_producers)
+TEST(test_busy_disks__a_move_overtakes_producers)
 {
     int n_brokers = 2;
     begin(1, "log.buffer.bytes=4194304\n");
@@ -367,9 +364,8 @@ START_TEST(test_busy_disks__a_move_overtakes_producers)
     ck_assert(nothing_moves(NULL));
     sim_free(sim);
 }
-END_TEST
 
-START_TEST(test_busy_disks__the_scrub_has_one_rate_and_rests)
+TEST(test_busy_disks__the_scrub_has_one_rate_and_rests)
 {
     begin(8,
           "log.scrub.max.bytes.per.second=2000000\n"
@@ -394,9 +390,8 @@ START_TEST(test_busy_disks__the_scrub_has_one_rate_and_rests)
     ck_assert_uint_gt(bytes_of(0, IO_SCRUB), one_pass);
     sim_free(sim);
 }
-END_TEST
 
-START_TEST(test_busy_disks__the_scrub_leaves_a_growing_segment)
+TEST(test_busy_disks__the_scrub_leaves_a_growing_segment)
 {
     begin(1, "settle.interval.ms=100\n");
     unit_broker_create(sim, &units[0], "t", 1);
@@ -407,29 +402,4 @@ START_TEST(test_busy_disks__the_scrub_leaves_a_growing_segment)
     ck_assert_uint_gt(bytes_of(0, IO_SCRUB), 0);
     ck_assert_uint_lt(bytes_of(0, IO_SCRUB), 5 * MB);
     sim_free(sim);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("busy_disks");
-    TCase *c = tcase_create("busy_disks");
-    tcase_set_timeout(c, 600);
-    tcase_add_test(c, test_busy_disks__leadership_returns_after_the_catch_up);
-    tcase_add_test(
-        c, test_busy_disks__a_small_backlog_does_not_wait_for_large_ones);
-    tcase_add_test(c, test_busy_disks__commits_do_not_queue_behind_a_flush);
-    tcase_add_test(
-        c, test_busy_disks__evenly_loaded_partitions_do_not_roll_together);
-    tcase_add_loop_test(c, test_busy_disks__one_move_gets_the_whole_limit, 0,
-                        2);
-    tcase_add_test(c, test_busy_disks__a_move_overtakes_producers);
-    tcase_add_test(c, test_busy_disks__the_scrub_has_one_rate_and_rests);
-    tcase_add_test(c, test_busy_disks__the_scrub_leaves_a_growing_segment);
-    suite_add_tcase(suite, c);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

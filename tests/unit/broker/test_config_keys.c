@@ -1,10 +1,8 @@
 /* Checks that every configuration key has an effect. The source code must read
  * each key that is not no_op, and changing a dynamic key must change the
  * behaviour of a running broker. */
-#include <check.h>
 #include <ftw.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/buffer.h"
@@ -26,6 +24,7 @@
 #include "raft/recovery/move_limits.h"
 #include "raft/group/group_impl.h"
 #include "tests/sim/sim_bucket.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/unit_broker.h"
 
 static struct sim *sim;
@@ -304,22 +303,7 @@ static bool works_on_topics(const struct config_key *key)
                                                   : reaches_partitions(key);
 }
 
-START_TEST(test_running__every_key_of_topics)
-{
-    const struct config_key *keys;
-    int n = config_keys(CONFIG_TOPIC, &keys), n_working = 0;
-    begin();
-    for (int i = 0; i < n; i++) {
-        bool works = works_on_topics(&keys[i]);
-        ck_assert_msg(works == !keys[i].no_op, "%s is %s", keys[i].name,
-                      keys[i].no_op ? "no_op but works" : "merely accepted");
-        n_working += !keys[i].no_op;
-    }
-    ck_assert_int_ge(n_working, 16);
-    sim_free(sim);
-    sim_bucket_free(bucket);
-}
-END_TEST
+TEST_CASE("running", .timeout = 60);
 
 /* ---- connections --------------------------------------------------------- */
 #define CLIENT_HOST "10.0.0.7"
@@ -758,34 +742,6 @@ static const struct {
     {"topic.delete.grace.ms", keeps_deleted_topics},
 };
 
-static bool works(const struct config_key *key)
-{
-    for (size_t i = 0; i < sizeof others / sizeof others[0]; i++) {
-        if (strcmp(key->name, others[i].key) == 0) {
-            return others[i].works(key);
-        }
-    }
-    return reaches_partitions(key);
-}
-
-START_TEST(test_running__every_dynamic_key_of_brokers)
-{
-    const struct config_key *keys;
-    int n = config_keys(CONFIG_BROKER, &keys), n_working = 0;
-    begin();
-    for (int i = 0; i < n; i++) {
-        if (!keys[i].no_op && !keys[i].read_only) {
-            ck_assert_msg(works(&keys[i]),
-                          "%s does nothing that this test knows", keys[i].name);
-            n_working++;
-        }
-    }
-    ck_assert_int_ge(n_working, 20);
-    sim_free(sim);
-    sim_bucket_free(bucket);
-}
-END_TEST
-
 /* ---- sources ------------------------------------------------------------- */
 static struct buffer sources;
 
@@ -868,7 +824,7 @@ static void read_sources(void)
 }
 
 /* Every setting passed to partitions must be read by the partition code. */
-START_TEST(test_settings__every_one_is_used)
+TEST(test_settings__every_one_is_used)
 {
     static const char *const fields[] = {
 #define NAME(field) #field,
@@ -888,9 +844,8 @@ START_TEST(test_settings__every_one_is_used)
     }
     buffer_free(&sources);
 }
-END_TEST
 
-START_TEST(test_keys__every_one_is_read_or_means_nothing)
+TEST(test_keys__every_one_is_read_or_means_nothing)
 {
     read_sources();
     for (int scope = CONFIG_TOPIC; scope <= CONFIG_CLIENT; scope++) {
@@ -910,21 +865,46 @@ START_TEST(test_keys__every_one_is_read_or_means_nothing)
     }
     buffer_free(&sources);
 }
-END_TEST
 
-int main(void)
+TEST(test_running__every_key_of_topics)
 {
-    Suite *s = suite_create("config_keys");
-    TCase *t = tcase_create("running");
-    tcase_set_timeout(t, 60);
-    tcase_add_test(t, test_settings__every_one_is_used);
-    tcase_add_test(t, test_keys__every_one_is_read_or_means_nothing);
-    tcase_add_test(t, test_running__every_key_of_topics);
-    tcase_add_test(t, test_running__every_dynamic_key_of_brokers);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+    const struct config_key *keys;
+    int n = config_keys(CONFIG_TOPIC, &keys), n_working = 0;
+    begin();
+    for (int i = 0; i < n; i++) {
+        bool works = works_on_topics(&keys[i]);
+        ck_assert_msg(works == !keys[i].no_op, "%s is %s", keys[i].name,
+                      keys[i].no_op ? "no_op but works" : "merely accepted");
+        n_working += !keys[i].no_op;
+    }
+    ck_assert_int_ge(n_working, 16);
+    sim_free(sim);
+    sim_bucket_free(bucket);
+}
+
+static bool works(const struct config_key *key)
+{
+    for (size_t i = 0; i < sizeof others / sizeof others[0]; i++) {
+        if (strcmp(key->name, others[i].key) == 0) {
+            return others[i].works(key);
+        }
+    }
+    return reaches_partitions(key);
+}
+
+TEST(test_running__every_dynamic_key_of_brokers)
+{
+    const struct config_key *keys;
+    int n = config_keys(CONFIG_BROKER, &keys), n_working = 0;
+    begin();
+    for (int i = 0; i < n; i++) {
+        if (!keys[i].no_op && !keys[i].read_only) {
+            ck_assert_msg(works(&keys[i]),
+                          "%s does nothing that this test knows", keys[i].name);
+            n_working++;
+        }
+    }
+    ck_assert_int_ge(n_working, 20);
+    sim_free(sim);
+    sim_bucket_free(bucket);
 }

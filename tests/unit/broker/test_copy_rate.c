@@ -1,7 +1,6 @@
 /* The adaptive copy rate of moving replicas, which follows produce latency. */
-#include <check.h>
-
 #include "broker/shard/copy_rate.h"
+#include "tests/unit/support/runner/test.h"
 
 #define MS UINT64_C(1000000)
 #define MIB (UINT64_C(1) << 20)
@@ -29,7 +28,9 @@ static void setup(void)
     others_produce = false;
 }
 
-START_TEST(test_copy_rate__gives_way_to_producers)
+TEST_CASE("pace", .setup = setup);
+
+TEST(test_copy_rate__gives_way_to_producers)
 {
     for (int i = 0; i < 20; i++) {
         sample(100, 15, false, false);
@@ -53,10 +54,9 @@ START_TEST(test_copy_rate__gives_way_to_producers)
     ck_assert_uint_gt(copy_rate.rate, 4 * MIB);
     ck_assert_uint_lt(copy_rate.rate, 5 * MIB); /* the rate rises gradually */
 }
-END_TEST
 
 /* The baseline is updated only while no replica moves. */
-START_TEST(test_copy_rate__does_not_get_used_to_it)
+TEST(test_copy_rate__does_not_get_used_to_it)
 {
     sample(100, 15, false, false);
     for (int i = 0; i < 100; i++) {
@@ -66,9 +66,8 @@ START_TEST(test_copy_rate__does_not_get_used_to_it)
     sample(100, 400, false, false);
     ck_assert(!copy_rate.slow);
 }
-END_TEST
 
-START_TEST(test_copy_rate__others_count_and_silence_does_not)
+TEST(test_copy_rate__others_count_and_silence_does_not)
 {
     sample(0, 0, false, false);
     uint64_t first = copy_rate.rate;
@@ -83,45 +82,9 @@ START_TEST(test_copy_rate__others_count_and_silence_does_not)
     sample(3, 5000, true, false);
     ck_assert(!copy_rate.slow);
 }
-END_TEST
-
-/* Producers on other brokers limit the rate too, because a broker that has just
- * joined has none of its own. */
-START_TEST(test_copy_rate__producers_elsewhere_count)
-{
-    others_produce = true;
-    sample(0, 0, false, false);
-    sample(0, 0, true, false);
-    ck_assert_uint_lt(copy_rate.rate, 5 * MIB);
-}
-END_TEST
-
-/* The limit rises only once copying reaches it. Until then, the limit is not
- * known to be harmless. */
-START_TEST(test_copy_rate__rises_only_when_it_is_reached)
-{
-    uncommitted = false;
-    sample(100, 15, false, false);
-    for (int i = 0; i < 100; i++) {
-        sample(i % 5 == 0 ? 100 : 0, 15, true, false);
-    }
-    ck_assert_uint_eq(copy_rate.rate, 4 * MIB);
-}
-END_TEST
-
-START_TEST(test_copy_rate__forgets_a_load_that_is_over)
-{
-    sample(100, 900, false, false);
-    for (int i = 0; i < 8; i++) {
-        sample(100, 9, false, false);
-    }
-    sample(100, 90, true, false);
-    ck_assert(copy_rate.slow);
-}
-END_TEST
 
 /* One slow request in a hundred is ignored. */
-START_TEST(test_copy_rate__looks_at_99_of_100)
+TEST(test_copy_rate__looks_at_99_of_100)
 {
     sample(200, 15, false, false);
     sample(198, 15, true, false);
@@ -132,24 +95,35 @@ START_TEST(test_copy_rate__looks_at_99_of_100)
     sample(190, 15, true, false);
     ck_assert(copy_rate.slow);
 }
-END_TEST
 
-int main(void)
+/* Producers on other brokers limit the rate too, because a broker that has just
+ * joined has none of its own. */
+TEST(test_copy_rate__producers_elsewhere_count)
 {
-    Suite *suite = suite_create("pace");
-    TCase *c = tcase_create("pace");
-    tcase_add_checked_fixture(c, setup, NULL);
-    tcase_add_test(c, test_copy_rate__gives_way_to_producers);
-    tcase_add_test(c, test_copy_rate__does_not_get_used_to_it);
-    tcase_add_test(c, test_copy_rate__others_count_and_silence_does_not);
-    tcase_add_test(c, test_copy_rate__looks_at_99_of_100);
-    tcase_add_test(c, test_copy_rate__producers_elsewhere_count);
-    tcase_add_test(c, test_copy_rate__rises_only_when_it_is_reached);
-    tcase_add_test(c, test_copy_rate__forgets_a_load_that_is_over);
-    suite_add_tcase(suite, c);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
+    others_produce = true;
+    sample(0, 0, false, false);
+    sample(0, 0, true, false);
+    ck_assert_uint_lt(copy_rate.rate, 5 * MIB);
+}
+
+/* The limit rises only once copying reaches it. Until then, the limit is not
+ * known to be harmless. */
+TEST(test_copy_rate__rises_only_when_it_is_reached)
+{
+    uncommitted = false;
+    sample(100, 15, false, false);
+    for (int i = 0; i < 100; i++) {
+        sample(i % 5 == 0 ? 100 : 0, 15, true, false);
+    }
+    ck_assert_uint_eq(copy_rate.rate, 4 * MIB);
+}
+
+TEST(test_copy_rate__forgets_a_load_that_is_over)
+{
+    sample(100, 900, false, false);
+    for (int i = 0; i < 8; i++) {
+        sample(100, 9, false, false);
+    }
+    sample(100, 90, true, false);
+    ck_assert(copy_rate.slow);
 }

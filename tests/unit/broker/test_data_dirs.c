@@ -1,7 +1,6 @@
 /* Brokers with two directories on separate disks. Replicas are spread over them
  * and found after a restart. A failed or unmounted disk takes only its own
  * replicas offline. */
-#include <check.h>
 #include <stdio.h>
 
 #include "base/env/restore/file_restore.h"
@@ -19,6 +18,7 @@
 #include "partition/repair/repair.h"
 #include "raft/group/group_impl.h"
 #include "raft/limits.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/unit_broker.h"
 
 #define BROKERS 3
@@ -232,7 +232,213 @@ static void start(int i)
     sim_node_start(units[i].node, unit_broker_boot, &units[i]);
 }
 
-START_TEST(test_data_dirs__replicas_are_spread_and_found_again)
+TEST_CASE("stalls", .timeout = 60);
+
+/* The same disk hangs at every broker, so no leader has a successor: that of
+ * the WAL (_i = 0), or the second one. */
+TEST(test_data_dirs__a_write_to_one_that_hangs_fails, 0, 2)
+{
+    struct produce one = {0};
+    int32_t p = 0;
+    more = "log.buffer.bytes=2097152\nmessage.max.bytes=200000\n";
+    begin(12);
+    while (replica(leader_of(p), p)->dir != _i) {
+        ck_assert_int_lt(++p, PARTITIONS);
+    }
+    int leader = leader_of(p);
+    uint64_t until = sim_now_ns(sim) + 10 * SIM_S;
+    for (int i = 0; i < BROKERS; i++) {
+        (_i == 0 ? sim_disk_stall : sim_disk_hang)(units[i].node, UINT64_MAX);
+    }
+    value_bytes = 100000;
+    while (one.req.error == KAFKA_NONE) {
+        ck_assert_uint_lt(sim_now_ns(sim), until);
+        one = (struct produce){.partition = replica(leader, p)->partition};
+        sim_node_call(units[leader].node, 0, call_produce, &one);
+        ck_assert(sim_run_while_not(sim, is_produced, &one, 7 * SIM_S));
+        batch_builder_free(&one.builder);
+    }
+    ck_assert_int_eq(one.req.error, KAFKA_REQUEST_TIMED_OUT);
+    sim_free(sim);
+    more = "";
+    value_bytes = 900;
+}
+
+TEST_CASE("missing", .timeout = 60);
+
+/* Counts the replicas of the first broker that are open in this directory. */
+static int n_open(int dir)
+{
+    int n = 0;
+    for (int32_t p = 0; p < PARTITIONS; p++) {
+        n += replica(0, p) != NULL && replica(0, p)->dir == dir;
+    }
+    return n;
+}
+
+static void call_remove_replicas(struct env *env, void *arg)
+{
+    (void)arg;
+    ck_assert_int_eq(env_dir_remove(env, "/b/partitions"), ERR_OK);
+}
+
+static void call_expect_no_replicas(struct env *env, void *arg)
+{
+    (void)arg;
+    ck_assert(env_path_is_missing(env, "/b/partitions"));
+}
+
+/* The first flush of a replica must not write below a bare mount point. */
+TEST(test_data_dirs__a_flush_does_not_recreate_a_missing_one)
+{
+    begin_without_records(2);
+    sim_node_call(units[0].node, 0, call_remove_replicas, NULL);
+    produce_all();
+    sim_run_for(sim, 5 * SIM_S);
+    sim_node_call(units[0].node, 0, call_expect_no_replicas, NULL);
+    ck_assert_int_eq(n_open(1), 0);
+    ck_assert_int_eq(n_open(0), PARTITIONS / 2);
+    sim_free(sim);
+}
+
+TEST_CASE("loads", .timeout = 60);
+
+/* ---- a directory hangs while its replicas load --------------------------- */
+static int dirs_before[PARTITIONS];
+
+static bool is_loading(int32_t partition)
+{
+    struct partition_id id = id_of(0, partition);
+    return shard_is_loading(shard(0), &id);
+}
+
+/* Restarts broker 0, whose second disk then completes nothing. */
+static void restart_with_hung_loads(uint64_t seed)
+{
+    begin(seed);
+    for (int32_t p = 0; p < PARTITIONS; p++) {
+        dirs_before[p] = replica(0, p)->dir;
+    }
+    stop_at_once(0, SIM_KILL);
+    sim_disk_hang(units[0].node, UINT64_MAX);
+    start(0);
+    ck_assert(sim_run_while_not(sim, all_ready, NULL, 20 * SIM_S));
+    sim_run_for(sim, 5 * SIM_S);
+    for (int32_t p = 0; p < PARTITIONS; p++) {
+        ck_assert(is_loading(p) == (dirs_before[p] == 1));
+        ck_assert((replica(0, p) != NULL) == (dirs_before[p] == 0));
+    }
+}
+
+TEST(test_loads__delay_only_their_own_replicas)
+{
+    restart_with_hung_loads(40);
+    produce_all();
+    n_records++;
+    sim_run_for(sim, SIM_S);
+    for (int32_t p = 0; p < PARTITIONS; p++) {
+        struct partition_id id = id_of(0, p);
+        const struct group *g = raft_host_find(shard(0)->host, &id);
+        /* A replica that is loading neither votes nor acknowledges. */
+        ck_assert(dirs_before[p] == 1
+                      ? g->life == GROUP_FOUND
+                      : partition_end(replica(0, p)->partition).v == n_records);
+    }
+    sim_disk_hang(units[0].node, 0);
+    ck_assert(sim_run_while_not(sim, all_have_all, NULL, 60 * SIM_S));
+    sim_free(sim);
+}
+
+static void on_deleted(struct metadata_call *call)
+{
+    ck_assert_int_eq(call->error, KAFKA_NONE);
+}
+
+static void call_delete(struct env *env, void *call)
+{
+    static const struct metadata_topic_ref topic = {.name = "t"};
+    (void)env;
+    metadata_delete_topics(broker_metadata(units[0].broker), &topic, 1, 5000,
+                           call);
+}
+
+static void count_replica_file(void *arg, const char *path, uint64_t size)
+{
+    (void)size;
+    *(int *)arg += strstr(path, "/b/partitions/t-") != NULL;
+}
+
+static int files_on_second_disk(void)
+{
+    int n = 0;
+    sim_disk_list(units[0].node, count_replica_file, &n);
+    return n;
+}
+
+TEST(test_loads__a_deletion_follows_them)
+{
+    struct metadata_call call = {.cb = on_deleted};
+    restart_with_hung_loads(41);
+    struct partition_id id = id_of(0, 0);
+    sim_node_call(units[0].node, 0, call_delete, &call);
+    sim_run_for(sim, 5 * SIM_S);
+    ck_assert_ptr_null(shard(0)->partitions);
+    ck_assert_uint_eq(HASH_COUNT(shard(1)->partitions), 0);
+    ck_assert_int_gt(files_on_second_disk(), 0);
+    sim_disk_hang(units[0].node, 0);
+    sim_run_for(sim, 5 * SIM_S);
+    ck_assert(shard(0)->partitions == NULL && shard(0)->loads == NULL);
+    for (id.partition = 0; id.partition < PARTITIONS; id.partition++) {
+        ck_assert_ptr_null(raft_host_find(shard(0)->host, &id));
+    }
+    ck_assert_int_eq(files_on_second_disk(), 0);
+    sim_free(sim);
+}
+
+TEST(test_loads__a_stop_waits_for_them_and_keeps_the_files)
+{
+    restart_with_hung_loads(42);
+    unit_broker_stop(&units[0]);
+    sim_run_for(sim, 20 * SIM_S);
+    ck_assert(!units[0].stopped);
+    sim_disk_hang(units[0].node, 0);
+    ck_assert(
+        sim_run_while_not(sim, unit_broker_is_stopped, &units[0], 20 * SIM_S));
+    ck_assert_int_gt(files_on_second_disk(), 0);
+    stop_at_once(0, SIM_KILL);
+    start(0);
+    ck_assert(sim_run_while_not(sim, all_have_all, NULL, 60 * SIM_S));
+    sim_free(sim);
+}
+
+static void call_fail_second_disk(struct env *env, void *arg)
+{
+    (void)env, (void)arg;
+    shard_disks_fail(shard(0), 1, ERR_IO);
+}
+
+TEST(test_loads__a_failed_directory_takes_them_offline)
+{
+    restart_with_hung_loads(43);
+    sim_node_call(units[0].node, 0, call_fail_second_disk, NULL);
+    for (int returned = 0; returned < 2; returned++) {
+        sim_run_for(sim, SIM_S);
+        for (int32_t p = 0; p < PARTITIONS; p++) {
+            struct partition_id id = id_of(0, p);
+            ck_assert(!is_loading(p));
+            ck_assert(shard_is_offline(shard(0), &id) == (dirs_before[p] == 1));
+            ck_assert((replica(0, p) != NULL) == (dirs_before[p] == 0));
+        }
+        sim_disk_hang(units[0].node, 0);
+    }
+    ck_assert_uint_eq(shard(0)->n_load_jobs, 0);
+    ck_assert_int_gt(files_on_second_disk(), 0);
+    sim_free(sim);
+}
+
+TEST_CASE("data_dirs", .timeout = 120);
+
+TEST(test_data_dirs__replicas_are_spread_and_found_again)
 {
     int places[BROKERS][PARTITIONS], n[2] = {0};
     begin(1);
@@ -257,32 +463,6 @@ START_TEST(test_data_dirs__replicas_are_spread_and_found_again)
     }
     sim_free(sim);
 }
-END_TEST
-
-START_TEST(test_data_dirs__a_corrupt_identity_is_rewritten)
-{
-    static const char *const paths[] = {"/b/meta.properties",
-                                        "/b/meta.properties.copy"};
-    begin(1);
-    for (int k = 0; k < 3; k++) {
-        stop_at_once(0, SIM_KILL);
-        ck_assert(sim_disk_zero(units[0].node, paths[k % 2], 0, 4096));
-        start(0);
-        ck_assert(sim_run_while_not(sim, all_have_all, NULL, 60 * SIM_S));
-    }
-    sim_free(sim);
-}
-END_TEST
-
-/* Counts the replicas of the first broker that are open in this directory. */
-static int n_open(int dir)
-{
-    int n = 0;
-    for (int32_t p = 0; p < PARTITIONS; p++) {
-        n += replica(0, p) != NULL && replica(0, p)->dir == dir;
-    }
-    return n;
-}
 
 static bool is_out(void *arg)
 {
@@ -290,7 +470,7 @@ static bool is_out(void *arg)
     return n_open(1) == 0;
 }
 
-START_TEST(test_data_dirs__a_disk_that_fails_costs_its_replicas)
+TEST(test_data_dirs__a_disk_that_fails_costs_its_replicas)
 {
     begin(2);
     sim_disk_break(units[0].node, true);
@@ -315,57 +495,6 @@ START_TEST(test_data_dirs__a_disk_that_fails_costs_its_replicas)
     ck_assert(sim_run_while_not(sim, all_have_all, NULL, 60 * SIM_S));
     sim_free(sim);
 }
-END_TEST
-
-START_TEST(test_data_dirs__unflushed_replicas_are_recreated_from_the_wal)
-{
-    more = "settle.interval.ms=600000\n";
-    begin(2);
-    for (int i = 0; i < BROKERS; i++) {
-        stop_at_once(i, SIM_DROP_ALL);
-    }
-    sim_disk_break(units[0].node, true);
-    for (int i = 0; i < BROKERS; i++) {
-        start(i);
-    }
-    ck_assert(sim_run_while_not(sim, all_have_all, NULL, 60 * SIM_S));
-    ck_assert_int_eq(n_open(0), PARTITIONS);
-    /* Nothing is lost when the disk is back. */
-    stop_at_once(0, SIM_KILL);
-    sim_disk_break(units[0].node, false);
-    start(0);
-    produce_all();
-    n_records = 2;
-    ck_assert(sim_run_while_not(sim, all_have_all, NULL, 60 * SIM_S));
-    sim_free(sim);
-}
-END_TEST
-
-static void call_remove_replicas(struct env *env, void *arg)
-{
-    (void)arg;
-    ck_assert_int_eq(env_dir_remove(env, "/b/partitions"), ERR_OK);
-}
-
-static void call_expect_no_replicas(struct env *env, void *arg)
-{
-    (void)arg;
-    ck_assert(env_path_is_missing(env, "/b/partitions"));
-}
-
-/* The first flush of a replica must not write below a bare mount point. */
-START_TEST(test_data_dirs__a_flush_does_not_recreate_a_missing_one)
-{
-    begin_without_records(2);
-    sim_node_call(units[0].node, 0, call_remove_replicas, NULL);
-    produce_all();
-    sim_run_for(sim, 5 * SIM_S);
-    sim_node_call(units[0].node, 0, call_expect_no_replicas, NULL);
-    ck_assert_int_eq(n_open(1), 0);
-    ck_assert_int_eq(n_open(0), PARTITIONS / 2);
-    sim_free(sim);
-}
-END_TEST
 
 /* Creates (`arg` is set) or deletes a .saved file in each replica. */
 static void call_change_kept(struct env *env, void *arg)
@@ -394,51 +523,6 @@ static void expect_kept(uint64_t files)
     ck_assert_uint_eq(size.bytes, 3 * files);
 }
 
-static void call_scan(struct env *env, void *count)
-{
-    for (int dir = 0; dir < 2; dir++) {
-        kept_count_step(count, env, units[0].broker->dirs);
-    }
-}
-
-START_TEST(test_data_dirs__one_failed_scan_does_not_lower_the_count)
-{
-    struct kept_count count = {0};
-    begin(1);
-    sim_node_call(units[0].node, 0, call_change_kept, "create");
-    sim_node_call(units[0].node, 0, call_scan, &count);
-    sim_disk_break(units[0].node, true);
-    sim_node_call(units[0].node, 0, call_scan, &count);
-    ck_assert_uint_eq(count.totals.of[KEPT_SAVED].files, PARTITIONS);
-    sim_node_call(units[0].node, 0, call_scan, &count);
-    ck_assert_uint_eq(count.totals.of[KEPT_SAVED].files, PARTITIONS / 2);
-    sim_free(sim);
-}
-END_TEST
-
-START_TEST(test_data_dirs__kept_files_are_counted)
-{
-    begin(1);
-    sim_node_call(units[0].node, 0, call_change_kept, "create");
-    sim_run_for(sim, 15 * SIM_S);
-    expect_kept(PARTITIONS);
-    stop_at_once(0, SIM_KILL);
-    start(0);
-    ck_assert(sim_run_while_not(sim, kept_is_known, NULL, 60 * SIM_S));
-    expect_kept(PARTITIONS);
-    ck_assert(sim_run_while_not(sim, all_have_all, NULL, 60 * SIM_S));
-    sim_node_call(units[0].node, 0, call_change_kept, NULL);
-    sim_run_for(sim, 15 * SIM_S);
-    expect_kept(0);
-    /* A failed directory does not stop the count of the other. */
-    sim_node_call(units[0].node, 0, call_change_kept, "create");
-    sim_disk_break(units[0].node, true);
-    sim_run_for(sim, 30 * SIM_S);
-    expect_kept(PARTITIONS / 2);
-    sim_free(sim);
-}
-END_TEST
-
 static char sentence[1024];
 
 static void on_failed(struct unit_broker *b, const char *text)
@@ -453,7 +537,7 @@ static bool is_reported(void *arg)
     return sentence[0] != '\0';
 }
 
-START_TEST(test_data_dirs__one_is_not_named_any_more)
+TEST(test_data_dirs__one_is_not_named_any_more)
 {
     begin(3);
     stop_at_once(0, SIM_KILL);
@@ -471,11 +555,39 @@ START_TEST(test_data_dirs__one_is_not_named_any_more)
     ck_assert(sim_run_while_not(sim, all_have_all, NULL, 60 * SIM_S));
     sim_free(sim);
 }
-END_TEST
+
+static void call_leave_first_file(struct env *env, void *arg)
+{
+    char path[LIMIT_PATH];
+    snprintf(path, sizeof path, "/b%s", (const char *)arg + strlen("/data"));
+    ck_assert_int_eq(env_dir_make(env, path), ERR_OK);
+    size_t n = strlen(path);
+    snprintf(path + n, sizeof path - n, "/00000000000000000000.log");
+    ck_assert_int_eq(env_file_write_whole(env, path, "", 0), ERR_OK);
+}
+
+/* A disk that was missing has a stale copy of a replica that was recreated
+ * elsewhere. */
+TEST(test_data_dirs__a_stale_copy_does_not_count)
+{
+    char dir[LIMIT_PATH / 2];
+    int32_t p = 0;
+    begin(13);
+    while (replica(0, p)->dir != 0) {
+        p++;
+    }
+    snprintf(dir, sizeof dir, "%s", partition_dir(replica(0, p)->partition));
+    sim_node_call(units[0].node, 0, call_leave_first_file, dir);
+    stop_at_once(0, SIM_KILL);
+    start(0);
+    ck_assert(sim_run_while_not(sim, all_have_all, NULL, 60 * SIM_S));
+    ck_assert_int_eq(replica(0, p)->dir, 0);
+    sim_free(sim);
+}
 
 /* A partition without a majority must be reported as leaderless, although the
  * metadata still names its last leader. */
-START_TEST(test_data_dirs__what_is_mostly_offline_has_no_leader)
+TEST(test_data_dirs__what_is_mostly_offline_has_no_leader)
 {
     int n_unled = 0;
     begin(14);
@@ -499,10 +611,9 @@ START_TEST(test_data_dirs__what_is_mostly_offline_has_no_leader)
     ck_assert_int_gt(n_unled, 0);
     sim_free(sim);
 }
-END_TEST
 
 /* Followers lose their leaders and then go offline, all within one term. */
-START_TEST(test_data_dirs__an_offline_follower_names_the_leader)
+TEST(test_data_dirs__an_offline_follower_names_the_leader)
 {
     begin(14);
     for (int i = 1; i < BROKERS; i++) {
@@ -523,39 +634,31 @@ START_TEST(test_data_dirs__an_offline_follower_names_the_leader)
     }
     sim_free(sim);
 }
-END_TEST
 
-static void call_leave_first_file(struct env *env, void *arg)
+TEST(test_data_dirs__unflushed_replicas_are_recreated_from_the_wal)
 {
-    char path[LIMIT_PATH];
-    snprintf(path, sizeof path, "/b%s", (const char *)arg + strlen("/data"));
-    ck_assert_int_eq(env_dir_make(env, path), ERR_OK);
-    size_t n = strlen(path);
-    snprintf(path + n, sizeof path - n, "/00000000000000000000.log");
-    ck_assert_int_eq(env_file_write_whole(env, path, "", 0), ERR_OK);
-}
-
-/* A disk that was missing has a stale copy of a replica that was recreated
- * elsewhere. */
-START_TEST(test_data_dirs__a_stale_copy_does_not_count)
-{
-    char dir[LIMIT_PATH / 2];
-    int32_t p = 0;
-    begin(13);
-    while (replica(0, p)->dir != 0) {
-        p++;
+    more = "settle.interval.ms=600000\n";
+    begin(2);
+    for (int i = 0; i < BROKERS; i++) {
+        stop_at_once(i, SIM_DROP_ALL);
     }
-    snprintf(dir, sizeof dir, "%s", partition_dir(replica(0, p)->partition));
-    sim_node_call(units[0].node, 0, call_leave_first_file, dir);
-    stop_at_once(0, SIM_KILL);
-    start(0);
+    sim_disk_break(units[0].node, true);
+    for (int i = 0; i < BROKERS; i++) {
+        start(i);
+    }
     ck_assert(sim_run_while_not(sim, all_have_all, NULL, 60 * SIM_S));
-    ck_assert_int_eq(replica(0, p)->dir, 0);
+    ck_assert_int_eq(n_open(0), PARTITIONS);
+    /* Nothing is lost when the disk is back. */
+    stop_at_once(0, SIM_KILL);
+    sim_disk_break(units[0].node, false);
+    start(0);
+    produce_all();
+    n_records = 2;
+    ck_assert(sim_run_while_not(sim, all_have_all, NULL, 60 * SIM_S));
     sim_free(sim);
 }
-END_TEST
 
-START_TEST(test_data_dirs__the_first_is_another_one)
+TEST(test_data_dirs__the_first_is_another_one)
 {
     static const char *const wrong[] = {"/b,/data", "/b", "/new,/b",
                                         "/new,/data"};
@@ -576,7 +679,6 @@ START_TEST(test_data_dirs__the_first_is_another_one)
     ck_assert(sim_run_while_not(sim, all_have_all, NULL, 60 * SIM_S));
     sim_free(sim);
 }
-END_TEST
 
 /* ---- a disk that is lost ------------------------------------------------- */
 struct wish {
@@ -631,7 +733,7 @@ static void move_to(int32_t partition, int n, const node_id *nodes)
 
 /* Moving the lost replicas off the broker and back recreates them on its
  * working disk. */
-START_TEST(test_data_dirs__lost_replicas_are_made_anew)
+TEST(test_data_dirs__lost_replicas_are_made_anew)
 {
     static const node_id others[] = {2, 3}, all[] = {2, 3, 1};
     begin(9);
@@ -651,7 +753,6 @@ START_TEST(test_data_dirs__lost_replicas_are_made_anew)
     ck_assert_int_eq(n_open(0), PARTITIONS);
     sim_free(sim);
 }
-END_TEST
 
 static bool is_forgotten(void *arg)
 {
@@ -663,7 +764,7 @@ static bool is_forgotten(void *arg)
     return size > 0 && !named;
 }
 
-START_TEST(test_data_dirs__an_empty_one_is_taken_out)
+TEST(test_data_dirs__an_empty_one_is_taken_out)
 {
     sim = sim_new(7);
     for (int i = 0; i < BROKERS; i++) {
@@ -682,7 +783,6 @@ START_TEST(test_data_dirs__an_empty_one_is_taken_out)
     ck_assert(sim_run_while_not(sim, is_forgotten, NULL, 60 * SIM_S));
     sim_free(sim);
 }
-END_TEST
 
 /* ---- cordons ------------------------------------------------------------- */
 struct cordon {
@@ -725,7 +825,7 @@ static void cordon(const char *dirs)
     sim_run_for(sim, SIM_S);
 }
 
-START_TEST(test_data_dirs__cordoned_ones_get_nothing)
+TEST(test_data_dirs__cordoned_ones_get_nothing)
 {
     begin(8);
     int before[2] = {data_dir(units[0].broker->dirs, 0)->n_replicas,
@@ -742,7 +842,49 @@ START_TEST(test_data_dirs__cordoned_ones_get_nothing)
     ck_assert(image_is_cordoned(shard(1)->image, 1));
     sim_free(sim);
 }
-END_TEST
+
+TEST(test_data_dirs__kept_files_are_counted)
+{
+    begin(1);
+    sim_node_call(units[0].node, 0, call_change_kept, "create");
+    sim_run_for(sim, 15 * SIM_S);
+    expect_kept(PARTITIONS);
+    stop_at_once(0, SIM_KILL);
+    start(0);
+    ck_assert(sim_run_while_not(sim, kept_is_known, NULL, 60 * SIM_S));
+    expect_kept(PARTITIONS);
+    ck_assert(sim_run_while_not(sim, all_have_all, NULL, 60 * SIM_S));
+    sim_node_call(units[0].node, 0, call_change_kept, NULL);
+    sim_run_for(sim, 15 * SIM_S);
+    expect_kept(0);
+    /* A failed directory does not stop the count of the other. */
+    sim_node_call(units[0].node, 0, call_change_kept, "create");
+    sim_disk_break(units[0].node, true);
+    sim_run_for(sim, 30 * SIM_S);
+    expect_kept(PARTITIONS / 2);
+    sim_free(sim);
+}
+
+static void call_scan(struct env *env, void *count)
+{
+    for (int dir = 0; dir < 2; dir++) {
+        kept_count_step(count, env, units[0].broker->dirs);
+    }
+}
+
+TEST(test_data_dirs__one_failed_scan_does_not_lower_the_count)
+{
+    struct kept_count count = {0};
+    begin(1);
+    sim_node_call(units[0].node, 0, call_change_kept, "create");
+    sim_node_call(units[0].node, 0, call_scan, &count);
+    sim_disk_break(units[0].node, true);
+    sim_node_call(units[0].node, 0, call_scan, &count);
+    ck_assert_uint_eq(count.totals.of[KEPT_SAVED].files, PARTITIONS);
+    sim_node_call(units[0].node, 0, call_scan, &count);
+    ck_assert_uint_eq(count.totals.of[KEPT_SAVED].files, PARTITIONS / 2);
+    sim_free(sim);
+}
 
 /* ---- moves --------------------------------------------------------------- */
 static void call_move(struct env *env, void *arg)
@@ -784,7 +926,7 @@ static bool all_moved(void *arg)
     return shard(0)->relocating == NULL;
 }
 
-START_TEST(test_data_dirs__replicas_move)
+TEST(test_data_dirs__replicas_move)
 {
     begin(5);
     remember();
@@ -802,22 +944,8 @@ START_TEST(test_data_dirs__replicas_move)
     ck_assert(all_moved(NULL));
     sim_free(sim);
 }
-END_TEST
 
-static void on_deleted(struct metadata_call *call)
-{
-    ck_assert_int_eq(call->error, KAFKA_NONE);
-}
-
-static void call_delete(struct env *env, void *call)
-{
-    static const struct metadata_topic_ref topic = {.name = "t"};
-    (void)env;
-    metadata_delete_topics(broker_metadata(units[0].broker), &topic, 1, 5000,
-                           call);
-}
-
-START_TEST(test_data_dirs__moves_are_forgotten_with_their_topic)
+TEST(test_data_dirs__moves_are_forgotten_with_their_topic)
 {
     struct metadata_call call = {.cb = on_deleted};
     begin(5);
@@ -830,10 +958,9 @@ START_TEST(test_data_dirs__moves_are_forgotten_with_their_topic)
     ck_assert_uint_eq(shard_places_changed(shard(0)), 0);
     sim_free(sim);
 }
-END_TEST
 
 /* A small replica is copied while it is closed, a large one while online. */
-START_TEST(test_data_dirs__a_wrong_copy_does_not_replace_the_original)
+TEST(test_data_dirs__a_wrong_copy_does_not_replace_the_original, 0, 2)
 {
     int32_t first = 0;
     char path[LIMIT_PATH];
@@ -854,7 +981,6 @@ START_TEST(test_data_dirs__a_wrong_copy_does_not_replace_the_original)
     ck_assert(files_available(replica(0, first)->partition, JOB_KEEP_SPARES));
     sim_free(sim);
 }
-END_TEST
 
 static void call_repair(struct env *env, void *arg)
 {
@@ -878,7 +1004,7 @@ static uint8_t stored_byte(bool flip)
     return byte;
 }
 
-START_TEST(test_data_dirs__a_repair_during_a_move_reaches_the_copy)
+TEST(test_data_dirs__a_repair_during_a_move_reaches_the_copy)
 {
     int32_t first = 0;
     more =
@@ -904,7 +1030,6 @@ START_TEST(test_data_dirs__a_repair_during_a_move_reaches_the_copy)
     ck_assert_uint_eq(stored_byte(false), intact);
     sim_free(sim);
 }
-END_TEST
 
 /* A directory has the name that the restore needs. */
 static void delete_segment_for_good(struct env *env, void *arg)
@@ -918,7 +1043,7 @@ static void delete_segment_for_good(struct env *env, void *arg)
 }
 
 /* Closing the replica would drop the last descriptor of that file. */
-START_TEST(test_data_dirs__a_replica_with_an_unrestored_file_does_not_move)
+TEST(test_data_dirs__a_replica_with_an_unrestored_file_does_not_move)
 {
     int32_t first = 0;
     begin(5);
@@ -936,9 +1061,8 @@ START_TEST(test_data_dirs__a_replica_with_an_unrestored_file_does_not_move)
         files_in_use(&replica(0, first)->partition->files, FILES_MISSING));
     sim_free(sim);
 }
-END_TEST
 
-START_TEST(test_data_dirs__a_high_rate_limit_is_enforced)
+TEST(test_data_dirs__a_high_rate_limit_is_enforced)
 {
     int32_t first = 0;
     more = "replica.alter.log.dirs.io.max.bytes.per.second=40000000\n";
@@ -958,52 +1082,6 @@ START_TEST(test_data_dirs__a_high_rate_limit_is_enforced)
               replica(0, first)->dir != was[first]);
     sim_free(sim);
 }
-END_TEST
-
-static struct disk_copy_stats copies_in(int dir)
-{
-    struct disk_copy_stats sum = {0};
-    disk_space_add_stats(data_dir(units[0].broker->dirs, dir)->space, &sum);
-    return sum;
-}
-
-/* The simulator gives both directories the same free space. In the second
- * round, the space is gone only after the move has begun. */
-START_TEST(test_data_dirs__a_move_does_not_fill_its_destination)
-{
-    int32_t first = 0;
-    uint64_t total, available;
-    more = "replica.alter.log.dirs.io.max.bytes.per.second=4000000\n";
-    begin(5);
-    value_bytes = 1000000;
-    for (int i = 0; i < 24; i++) {
-        produce_to(first);
-    }
-    sim_run_for(sim, 5 * SIM_S);
-    remember();
-    int to = 1 - was[first];
-    struct disk_space *space = data_dir(units[0].broker->dirs, to)->space;
-    ck_assert(disk_space_measured(space, &total, &available));
-    if (_i == 1) {
-        sim_node_call(units[0].node, 0, call_move, &first);
-        sim_run_for(sim, SIM_S);
-        ck_assert_uint_ge(copies_in(to).reserved_bytes, 23000000);
-    }
-    sim_disk_capacity(units[0].node, total - available + (26 << 20));
-    sim_run_for(sim, 2 * SIM_S);
-    if (_i == 0) {
-        sim_node_call(units[0].node, 0, call_move, &first);
-    }
-    for (int i = 0; i < 100; i++) {
-        sim_run_for(sim, 100 * SIM_MS);
-        ck_assert_int_eq(disk_space_level(space), DISK_ROOM);
-    }
-    ck_assert(shard(0)->relocating == NULL);
-    ck_assert_int_eq(replica(0, first)->dir, was[first]);
-    ck_assert_uint_eq(copies_in(to).reserved_bytes, 0);
-    sim_free(sim);
-}
-END_TEST
 
 static bool one_file_system;
 
@@ -1016,30 +1094,6 @@ bool same_space(struct env *env, const char *a, const char *b)
     (void)env, (void)a, (void)b;
     return one_file_system;
 }
-
-START_TEST(test_data_dirs__one_file_system_owes_the_records_of_both)
-{
-    uint64_t total, available;
-    one_file_system = true;
-    more = "settle.interval.ms=60000\nwal.apart.bytes=100000000\n";
-    begin(5);
-    int32_t other = 1;
-    while (replica(0, other)->dir == replica(0, 0)->dir) {
-        other++;
-    }
-    value_bytes = 300000;
-    produce_to(0);
-    produce_to(other);
-    sim_run_for(sim, 3 * SIM_S);
-    for (int i = 0; i < 2; i++) {
-        struct disk_space *space = data_dir(units[0].broker->dirs, i)->space;
-        ck_assert(disk_space_measured(space, &total, &available));
-        ck_assert_uint_gt(available - disk_space_unclaimed(space), 600000);
-        ck_assert_uint_lt(available - disk_space_unclaimed(space), 900000);
-    }
-    sim_free(sim);
-}
-END_TEST
 
 struct change {
     struct metadata_call call;
@@ -1096,7 +1150,7 @@ static bool is_all_gone(void *arg)
 
 /* The replica is reassigned while it is closed for the last part of the
  * copy. */
-START_TEST(test_data_dirs__one_that_moves_is_given_away)
+TEST(test_data_dirs__one_that_moves_is_given_away)
 {
     struct change change = {0};
     char name[64];
@@ -1116,13 +1170,12 @@ START_TEST(test_data_dirs__one_that_moves_is_given_away)
     ck_assert(sim_run_while_not(sim, is_all_gone, name, 30 * SIM_S));
     sim_free(sim);
 }
-END_TEST
 
 /* One directory hangs. Replicas in the other directory keep flushing, and those
  * in the hung directory go offline after a while. Writes that complete there
  * later (new segments, producer snapshots) destroy nothing that the next start
  * needs. */
-START_TEST(test_data_dirs__one_that_hangs_holds_nobody_else)
+TEST(test_data_dirs__one_that_hangs_holds_nobody_else)
 {
     more = "log.roll.ms=1000\n";
     producer = 77;
@@ -1156,41 +1209,9 @@ START_TEST(test_data_dirs__one_that_hangs_holds_nobody_else)
     more = "";
     producer = -1;
 }
-END_TEST
-
-/* The same disk hangs at every broker, so no leader has a successor: that of
- * the WAL (_i = 0), or the second one. */
-START_TEST(test_data_dirs__a_write_to_one_that_hangs_fails)
-{
-    struct produce one = {0};
-    int32_t p = 0;
-    more = "log.buffer.bytes=2097152\nmessage.max.bytes=200000\n";
-    begin(12);
-    while (replica(leader_of(p), p)->dir != _i) {
-        ck_assert_int_lt(++p, PARTITIONS);
-    }
-    int leader = leader_of(p);
-    uint64_t until = sim_now_ns(sim) + 10 * SIM_S;
-    for (int i = 0; i < BROKERS; i++) {
-        (_i == 0 ? sim_disk_stall : sim_disk_hang)(units[i].node, UINT64_MAX);
-    }
-    value_bytes = 100000;
-    while (one.req.error == KAFKA_NONE) {
-        ck_assert_uint_lt(sim_now_ns(sim), until);
-        one = (struct produce){.partition = replica(leader, p)->partition};
-        sim_node_call(units[leader].node, 0, call_produce, &one);
-        ck_assert(sim_run_while_not(sim, is_produced, &one, 7 * SIM_S));
-        batch_builder_free(&one.builder);
-    }
-    ck_assert_int_eq(one.req.error, KAFKA_REQUEST_TIMED_OUT);
-    sim_free(sim);
-    more = "";
-    value_bytes = 900;
-}
-END_TEST
 
 /* No worker uses a broker's files after it reports that it has stopped. */
-START_TEST(test_data_dirs__a_broker_stops_while_they_move)
+TEST(test_data_dirs__a_broker_stops_while_they_move)
 {
     begin(10);
     move_all();
@@ -1204,11 +1225,54 @@ START_TEST(test_data_dirs__a_broker_stops_while_they_move)
     ck_assert(sim_run_while_not(sim, all_have_all, NULL, 60 * SIM_S));
     sim_free(sim);
 }
-END_TEST
+
+static struct disk_copy_stats copies_in(int dir)
+{
+    struct disk_copy_stats sum = {0};
+    disk_space_add_stats(data_dir(units[0].broker->dirs, dir)->space, &sum);
+    return sum;
+}
+
+/* The simulator gives both directories the same free space. In the second
+ * round, the space is gone only after the move has begun. */
+TEST(test_data_dirs__a_move_does_not_fill_its_destination, 0, 2)
+{
+    int32_t first = 0;
+    uint64_t total, available;
+    more = "replica.alter.log.dirs.io.max.bytes.per.second=4000000\n";
+    begin(5);
+    value_bytes = 1000000;
+    for (int i = 0; i < 24; i++) {
+        produce_to(first);
+    }
+    sim_run_for(sim, 5 * SIM_S);
+    remember();
+    int to = 1 - was[first];
+    struct disk_space *space = data_dir(units[0].broker->dirs, to)->space;
+    ck_assert(disk_space_measured(space, &total, &available));
+    if (_i == 1) {
+        sim_node_call(units[0].node, 0, call_move, &first);
+        sim_run_for(sim, SIM_S);
+        ck_assert_uint_ge(copies_in(to).reserved_bytes, 23000000);
+    }
+    sim_disk_capacity(units[0].node, total - available + (26 << 20));
+    sim_run_for(sim, 2 * SIM_S);
+    if (_i == 0) {
+        sim_node_call(units[0].node, 0, call_move, &first);
+    }
+    for (int i = 0; i < 100; i++) {
+        sim_run_for(sim, 100 * SIM_MS);
+        ck_assert_int_eq(disk_space_level(space), DISK_ROOM);
+    }
+    ck_assert(shard(0)->relocating == NULL);
+    ck_assert_int_eq(replica(0, first)->dir, was[first]);
+    ck_assert_uint_eq(copies_in(to).reserved_bytes, 0);
+    sim_free(sim);
+}
 
 /* After a power failure at any point, each replica is complete in one
  * directory. */
-START_TEST(test_data_dirs__power_fails_while_they_move)
+TEST(test_data_dirs__power_fails_while_they_move)
 {
     begin(6);
     for (int round = 0; round < 25; round++) {
@@ -1223,189 +1287,40 @@ START_TEST(test_data_dirs__power_fails_while_they_move)
     }
     sim_free(sim);
 }
-END_TEST
 
-/* ---- a directory hangs while its replicas load --------------------------- */
-static int dirs_before[PARTITIONS];
-
-static bool is_loading(int32_t partition)
+TEST(test_data_dirs__one_file_system_owes_the_records_of_both)
 {
-    struct partition_id id = id_of(0, partition);
-    return shard_is_loading(shard(0), &id);
-}
-
-/* Restarts broker 0, whose second disk then completes nothing. */
-static void restart_with_hung_loads(uint64_t seed)
-{
-    begin(seed);
-    for (int32_t p = 0; p < PARTITIONS; p++) {
-        dirs_before[p] = replica(0, p)->dir;
+    uint64_t total, available;
+    one_file_system = true;
+    more = "settle.interval.ms=60000\nwal.apart.bytes=100000000\n";
+    begin(5);
+    int32_t other = 1;
+    while (replica(0, other)->dir == replica(0, 0)->dir) {
+        other++;
     }
-    stop_at_once(0, SIM_KILL);
-    sim_disk_hang(units[0].node, UINT64_MAX);
-    start(0);
-    ck_assert(sim_run_while_not(sim, all_ready, NULL, 20 * SIM_S));
-    sim_run_for(sim, 5 * SIM_S);
-    for (int32_t p = 0; p < PARTITIONS; p++) {
-        ck_assert(is_loading(p) == (dirs_before[p] == 1));
-        ck_assert((replica(0, p) != NULL) == (dirs_before[p] == 0));
+    value_bytes = 300000;
+    produce_to(0);
+    produce_to(other);
+    sim_run_for(sim, 3 * SIM_S);
+    for (int i = 0; i < 2; i++) {
+        struct disk_space *space = data_dir(units[0].broker->dirs, i)->space;
+        ck_assert(disk_space_measured(space, &total, &available));
+        ck_assert_uint_gt(available - disk_space_unclaimed(space), 600000);
+        ck_assert_uint_lt(available - disk_space_unclaimed(space), 900000);
     }
-}
-
-START_TEST(test_loads__delay_only_their_own_replicas)
-{
-    restart_with_hung_loads(40);
-    produce_all();
-    n_records++;
-    sim_run_for(sim, SIM_S);
-    for (int32_t p = 0; p < PARTITIONS; p++) {
-        struct partition_id id = id_of(0, p);
-        const struct group *g = raft_host_find(shard(0)->host, &id);
-        /* A replica that is loading neither votes nor acknowledges. */
-        ck_assert(dirs_before[p] == 1
-                      ? g->life == GROUP_FOUND
-                      : partition_end(replica(0, p)->partition).v == n_records);
-    }
-    sim_disk_hang(units[0].node, 0);
-    ck_assert(sim_run_while_not(sim, all_have_all, NULL, 60 * SIM_S));
     sim_free(sim);
 }
-END_TEST
 
-static void count_replica_file(void *arg, const char *path, uint64_t size)
+TEST(test_data_dirs__a_corrupt_identity_is_rewritten)
 {
-    (void)size;
-    *(int *)arg += strstr(path, "/b/partitions/t-") != NULL;
-}
-
-static int files_on_second_disk(void)
-{
-    int n = 0;
-    sim_disk_list(units[0].node, count_replica_file, &n);
-    return n;
-}
-
-START_TEST(test_loads__a_deletion_follows_them)
-{
-    struct metadata_call call = {.cb = on_deleted};
-    restart_with_hung_loads(41);
-    struct partition_id id = id_of(0, 0);
-    sim_node_call(units[0].node, 0, call_delete, &call);
-    sim_run_for(sim, 5 * SIM_S);
-    ck_assert_ptr_null(shard(0)->partitions);
-    ck_assert_uint_eq(HASH_COUNT(shard(1)->partitions), 0);
-    ck_assert_int_gt(files_on_second_disk(), 0);
-    sim_disk_hang(units[0].node, 0);
-    sim_run_for(sim, 5 * SIM_S);
-    ck_assert(shard(0)->partitions == NULL && shard(0)->loads == NULL);
-    for (id.partition = 0; id.partition < PARTITIONS; id.partition++) {
-        ck_assert_ptr_null(raft_host_find(shard(0)->host, &id));
+    static const char *const paths[] = {"/b/meta.properties",
+                                        "/b/meta.properties.copy"};
+    begin(1);
+    for (int k = 0; k < 3; k++) {
+        stop_at_once(0, SIM_KILL);
+        ck_assert(sim_disk_zero(units[0].node, paths[k % 2], 0, 4096));
+        start(0);
+        ck_assert(sim_run_while_not(sim, all_have_all, NULL, 60 * SIM_S));
     }
-    ck_assert_int_eq(files_on_second_disk(), 0);
     sim_free(sim);
-}
-END_TEST
-
-START_TEST(test_loads__a_stop_waits_for_them_and_keeps_the_files)
-{
-    restart_with_hung_loads(42);
-    unit_broker_stop(&units[0]);
-    sim_run_for(sim, 20 * SIM_S);
-    ck_assert(!units[0].stopped);
-    sim_disk_hang(units[0].node, 0);
-    ck_assert(
-        sim_run_while_not(sim, unit_broker_is_stopped, &units[0], 20 * SIM_S));
-    ck_assert_int_gt(files_on_second_disk(), 0);
-    stop_at_once(0, SIM_KILL);
-    start(0);
-    ck_assert(sim_run_while_not(sim, all_have_all, NULL, 60 * SIM_S));
-    sim_free(sim);
-}
-END_TEST
-
-static void call_fail_second_disk(struct env *env, void *arg)
-{
-    (void)env, (void)arg;
-    shard_disks_fail(shard(0), 1, ERR_IO);
-}
-
-START_TEST(test_loads__a_failed_directory_takes_them_offline)
-{
-    restart_with_hung_loads(43);
-    sim_node_call(units[0].node, 0, call_fail_second_disk, NULL);
-    for (int returned = 0; returned < 2; returned++) {
-        sim_run_for(sim, SIM_S);
-        for (int32_t p = 0; p < PARTITIONS; p++) {
-            struct partition_id id = id_of(0, p);
-            ck_assert(!is_loading(p));
-            ck_assert(shard_is_offline(shard(0), &id) == (dirs_before[p] == 1));
-            ck_assert((replica(0, p) != NULL) == (dirs_before[p] == 0));
-        }
-        sim_disk_hang(units[0].node, 0);
-    }
-    ck_assert_uint_eq(shard(0)->n_load_jobs, 0);
-    ck_assert_int_gt(files_on_second_disk(), 0);
-    sim_free(sim);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("data_dirs");
-    TCase *c = tcase_create("data_dirs");
-    tcase_set_timeout(c, 120);
-    tcase_add_test(c, test_data_dirs__replicas_are_spread_and_found_again);
-    tcase_add_test(c, test_data_dirs__a_disk_that_fails_costs_its_replicas);
-    tcase_add_test(c, test_data_dirs__one_is_not_named_any_more);
-    tcase_add_test(c, test_data_dirs__a_stale_copy_does_not_count);
-    tcase_add_test(c, test_data_dirs__what_is_mostly_offline_has_no_leader);
-    tcase_add_test(c, test_data_dirs__an_offline_follower_names_the_leader);
-    tcase_add_test(
-        c, test_data_dirs__unflushed_replicas_are_recreated_from_the_wal);
-    tcase_add_test(c, test_data_dirs__the_first_is_another_one);
-    tcase_add_test(c, test_data_dirs__lost_replicas_are_made_anew);
-    tcase_add_test(c, test_data_dirs__an_empty_one_is_taken_out);
-    tcase_add_test(c, test_data_dirs__cordoned_ones_get_nothing);
-    tcase_add_test(c, test_data_dirs__kept_files_are_counted);
-    tcase_add_test(c, test_data_dirs__one_failed_scan_does_not_lower_the_count);
-    tcase_add_test(c, test_data_dirs__replicas_move);
-    tcase_add_test(c, test_data_dirs__moves_are_forgotten_with_their_topic);
-    tcase_add_loop_test(
-        c, test_data_dirs__a_wrong_copy_does_not_replace_the_original, 0, 2);
-    tcase_add_test(c, test_data_dirs__a_repair_during_a_move_reaches_the_copy);
-    tcase_add_test(
-        c, test_data_dirs__a_replica_with_an_unrestored_file_does_not_move);
-    tcase_add_test(c, test_data_dirs__a_high_rate_limit_is_enforced);
-    tcase_add_test(c, test_data_dirs__one_that_moves_is_given_away);
-    tcase_add_test(c, test_data_dirs__one_that_hangs_holds_nobody_else);
-    TCase *stalls = tcase_create("stalls");
-    tcase_set_timeout(stalls, 60);
-    tcase_add_loop_test(stalls, test_data_dirs__a_write_to_one_that_hangs_fails,
-                        0, 2);
-    suite_add_tcase(suite, stalls);
-    TCase *missing = tcase_create("missing");
-    tcase_set_timeout(missing, 60);
-    tcase_add_test(missing,
-                   test_data_dirs__a_flush_does_not_recreate_a_missing_one);
-    suite_add_tcase(suite, missing);
-    TCase *loads = tcase_create("loads");
-    tcase_set_timeout(loads, 60);
-    tcase_add_test(loads, test_loads__delay_only_their_own_replicas);
-    tcase_add_test(loads, test_loads__a_deletion_follows_them);
-    tcase_add_test(loads,
-                   test_loads__a_stop_waits_for_them_and_keeps_the_files);
-    tcase_add_test(loads, test_loads__a_failed_directory_takes_them_offline);
-    suite_add_tcase(suite, loads);
-    tcase_add_test(c, test_data_dirs__a_broker_stops_while_they_move);
-    tcase_add_loop_test(c, test_data_dirs__a_move_does_not_fill_its_destination,
-                        0, 2);
-    tcase_add_test(c, test_data_dirs__power_fails_while_they_move);
-    tcase_add_test(c, test_data_dirs__one_file_system_owes_the_records_of_both);
-    tcase_add_test(c, test_data_dirs__a_corrupt_identity_is_rewritten);
-    suite_add_tcase(suite, c);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

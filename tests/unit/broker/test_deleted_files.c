@@ -4,6 +4,7 @@
 #include "partition/partition_impl.h"
 #include "partition/storage/removal/removal.h"
 #include "raft/host/settle.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/share/share_world.h"
 
 enum harm { DELETE, REPLACE, TRUNCATE, REMOVE_TREE };
@@ -111,7 +112,10 @@ static void restart_and_expect(int64_t n_records)
     }
 }
 
-START_TEST(test_deleted_files__survive_a_power_failure_seconds_later)
+TEST_CASE("deleted_files", .timeout = 900, .setup = begin,
+          .teardown = world_end);
+
+TEST(test_deleted_files__survive_a_power_failure_seconds_later, 0, DAMAGES)
 {
     harm_all(&damages[_i]);
     world_produce(0, 1, 5);
@@ -119,38 +123,6 @@ START_TEST(test_deleted_files__survive_a_power_failure_seconds_later)
     world_produce(0, 1, 5);
     restart_and_expect(30);
 }
-END_TEST
-
-/* At its default rate, a scrub of a large segment takes minutes. */
-START_TEST(test_deleted_files__a_scrub_does_not_delay_the_restore)
-{
-    world.value_bytes = 20000;
-    world_produce(0, 200, 5);
-    world_run_ms(3000);
-    struct partition *p = world_replica(0, "t", 0);
-    WORLD_AWAIT(!repair_is_running(&p->repair));
-    WORLD_AWAIT(repair_is_running(&p->repair));
-    harm_all(&damages[3]);
-    world_run_ms(1200);
-    char path[LIMIT_PATH];
-    segment_path(path, p->dir, 0, "log");
-    ck_assert_int_gt(sim_disk_durable(world.brokers[0].node, path, NULL), 0);
-}
-END_TEST
-
-/* These records bypass the WAL, and reach their segment before the flush. */
-START_TEST(test_deleted_files__survive_among_large_batches)
-{
-    world.value_bytes = 20000;
-    world_produce(0, 2, 5);
-    harm_all(&damages[_i]);
-    for (int i = 0; i < 20; i++) {
-        world_produce(0, 1, 5);
-        world_run_ms(200);
-    }
-    restart_and_expect(130);
-}
-END_TEST
 
 static void stop_all(void)
 {
@@ -163,17 +135,17 @@ static void stop_all(void)
     }
 }
 
-START_TEST(test_deleted_files__survive_an_immediate_clean_stop)
+TEST(test_deleted_files__survive_an_immediate_clean_stop, 0,
+     DAMAGES_BEFORE_STOP)
 {
     harm_all(&damages[_i]);
     stop_all();
     restart_and_expect(20);
 }
-END_TEST
 
 /* A stop that finds a flush in progress starts no other, so the checkpoint goes
  * on naming a snapshot that is older than the metadata. */
-START_TEST(test_deleted_files__a_stop_restores_an_outdated_snapshot)
+TEST(test_deleted_files__a_stop_restores_an_outdated_snapshot)
 {
     world_set_topic("t", "retention.ms", "123456789");
     harm_all(&(struct damage){"/metadata-", DELETE});
@@ -188,19 +160,30 @@ START_TEST(test_deleted_files__a_stop_restores_an_outdated_snapshot)
     }
     restart_and_expect(20);
 }
-END_TEST
+
+/* These records bypass the WAL, and reach their segment before the flush. */
+TEST(test_deleted_files__survive_among_large_batches, 3, 6)
+{
+    world.value_bytes = 20000;
+    world_produce(0, 2, 5);
+    harm_all(&damages[_i]);
+    for (int i = 0; i < 20; i++) {
+        world_produce(0, 1, 5);
+        world_run_ms(200);
+    }
+    restart_and_expect(130);
+}
 
 /* The flush and its checkpoint meet the missing directory before the check. */
-START_TEST(test_deleted_files__a_flush_waits_for_the_directory)
+TEST(test_deleted_files__a_flush_waits_for_the_directory, 0, 4)
 {
     world_run_ms(1600 + 100 * (uint64_t)_i);
     harm_all(&(struct damage){"/data", REMOVE_TREE});
     world_run_ms(5000);
     restart_and_expect(20);
 }
-END_TEST
 
-START_TEST(test_deleted_files__nothing_is_committed_until_the_wal_is_back)
+TEST(test_deleted_files__nothing_is_committed_until_the_wal_is_back)
 {
     struct partition *p = world_replica(0, "t", 0);
     struct group *g = partition_group(p);
@@ -228,7 +211,44 @@ START_TEST(test_deleted_files__nothing_is_committed_until_the_wal_is_back)
     p = world_replica(world_leader("t", 0), "t", 0);
     ck_assert_int_eq(partition_high_watermark(p).v, 20);
 }
-END_TEST
+
+/* At its default rate, a scrub of a large segment takes minutes. */
+TEST(test_deleted_files__a_scrub_does_not_delay_the_restore)
+{
+    world.value_bytes = 20000;
+    world_produce(0, 200, 5);
+    world_run_ms(3000);
+    struct partition *p = world_replica(0, "t", 0);
+    WORLD_AWAIT(!repair_is_running(&p->repair));
+    WORLD_AWAIT(repair_is_running(&p->repair));
+    harm_all(&damages[3]);
+    world_run_ms(1200);
+    char path[LIMIT_PATH];
+    segment_path(path, p->dir, 0, "log");
+    ck_assert_int_gt(sim_disk_durable(world.brokers[0].node, path, NULL), 0);
+}
+
+static void move_away(struct env *env, void *arg)
+{
+    (void)arg;
+    struct removal_cause cause = {.reason = REMOVAL_COPY,
+                                  .facts = REMOVAL_LAST_COPY};
+    ck_assert_int_eq(removal_apply(env, "/data/shard-1", cause), ERR_OK);
+}
+
+static void on_fatal(void *arg, struct sim_node *node, const char *line)
+{
+    (void)arg, (void)node;
+    ck_assert_ptr_nonnull(strstr(line, "was moved or unmounted"));
+}
+
+TEST(test_deleted_files__a_moved_directory_ends_the_process)
+{
+    sim_on_fatal(world.sim, on_fatal, NULL);
+    sim_node_call(world.brokers[1].node, 0, move_away, NULL);
+    world_run_ms(2000);
+    ck_assert(!sim_node_up(world.brokers[1].node));
+}
 
 static void find_space(struct env *env, void *used)
 {
@@ -238,7 +258,7 @@ static void find_space(struct env *env, void *used)
 }
 
 /* The disks have room for new records, but not for a copy of the segment. */
-START_TEST(test_deleted_files__a_segment_waits_for_space)
+TEST(test_deleted_files__a_segment_waits_for_space)
 {
     const uint64_t room = (uint64_t)24 << 20;
     world.value_bytes = 200000;
@@ -266,7 +286,6 @@ START_TEST(test_deleted_files__a_segment_waits_for_space)
     world_run_ms(3000);
     restart_and_expect(530);
 }
-END_TEST
 
 static void make_dir(struct env *env, void *path)
 {
@@ -279,7 +298,7 @@ static void remove_dir(struct env *env, void *path)
 }
 
 /* A directory has the name that the copy needs. */
-START_TEST(test_deleted_files__a_failing_restore_ends_no_broker)
+TEST(test_deleted_files__a_failing_restore_ends_no_broker)
 {
     char obstacles[WORLD_BROKERS][LIMIT_PATH];
     harm_all(&damages[3]);
@@ -295,58 +314,4 @@ START_TEST(test_deleted_files__a_failing_restore_ends_no_broker)
     }
     world_run_ms(10000);
     restart_and_expect(30);
-}
-END_TEST
-
-static void move_away(struct env *env, void *arg)
-{
-    (void)arg;
-    struct removal_cause cause = {.reason = REMOVAL_COPY,
-                                  .facts = REMOVAL_LAST_COPY};
-    ck_assert_int_eq(removal_apply(env, "/data/shard-1", cause), ERR_OK);
-}
-
-static void on_fatal(void *arg, struct sim_node *node, const char *line)
-{
-    (void)arg, (void)node;
-    ck_assert_ptr_nonnull(strstr(line, "was moved or unmounted"));
-}
-
-START_TEST(test_deleted_files__a_moved_directory_ends_the_process)
-{
-    sim_on_fatal(world.sim, on_fatal, NULL);
-    sim_node_call(world.brokers[1].node, 0, move_away, NULL);
-    world_run_ms(2000);
-    ck_assert(!sim_node_up(world.brokers[1].node));
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("deleted_files");
-    TCase *c = tcase_create("deleted_files");
-    tcase_set_timeout(c, 900);
-    tcase_add_checked_fixture(c, begin, world_end);
-    tcase_add_loop_test(
-        c, test_deleted_files__survive_a_power_failure_seconds_later, 0,
-        DAMAGES);
-    tcase_add_loop_test(c, test_deleted_files__survive_an_immediate_clean_stop,
-                        0, DAMAGES_BEFORE_STOP);
-    tcase_add_test(c, test_deleted_files__a_stop_restores_an_outdated_snapshot);
-    tcase_add_loop_test(c, test_deleted_files__survive_among_large_batches, 3,
-                        6);
-    tcase_add_loop_test(c, test_deleted_files__a_flush_waits_for_the_directory,
-                        0, 4);
-    tcase_add_test(
-        c, test_deleted_files__nothing_is_committed_until_the_wal_is_back);
-    tcase_add_test(c, test_deleted_files__a_scrub_does_not_delay_the_restore);
-    tcase_add_test(c, test_deleted_files__a_moved_directory_ends_the_process);
-    tcase_add_test(c, test_deleted_files__a_segment_waits_for_space);
-    tcase_add_test(c, test_deleted_files__a_failing_restore_ends_no_broker);
-    suite_add_tcase(suite, c);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

@@ -1,7 +1,6 @@
 /* Demotion in a small cluster, as Metadata shows it. The liveness simulation
  * checks that clients make progress; these tests check where leadership goes,
  * that it returns, and when it must stay. */
-#include <check.h>
 #include <stdio.h>
 
 #include "base/mem.h"
@@ -17,6 +16,7 @@
 #include "schema/list_offsets.h"
 #include "schema/metadata.h"
 #include "schema/produce.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/unit_broker.h"
 #include "tests/unit/support/unit_client.h"
 
@@ -125,7 +125,9 @@ static struct fitness verdict(int at, int about)
         broker_shard(units[at].broker, SHARDS - 1)->peer_status, about + 1);
 }
 
-START_TEST(test_demotion__leadership_leaves_a_stalled_disk_and_returns)
+TEST_CASE("demotion", .timeout = 300);
+
+TEST(test_demotion__leadership_leaves_a_stalled_disk_and_returns)
 {
     begin("");
     sim_disk_stall(units[0].node, sim_now_ns(sim) + 10 * SIM_S);
@@ -143,10 +145,23 @@ START_TEST(test_demotion__leadership_leaves_a_stalled_disk_and_returns)
     ck_assert_int_eq(show(1, "t").leads[0], SHARE);
     end();
 }
-END_TEST
+
+TEST(test_demotion__the_only_possible_leader_stays)
+{
+    begin("");
+    ck_assert_int_eq(create(0, "one", 1), KAFKA_NONE);
+    ck_assert_int_eq(create(0, "two", 2), KAFKA_NONE);
+    sim_disk_stall(units[0].node, UINT64_MAX);
+    ck_assert_int_eq(create(1, "u", 3), KAFKA_NONE);
+    sim_run_for(sim, 10 * SIM_S);
+    ck_assert(verdict(1, 0).demoted);
+    ck_assert_int_eq(show(1, "one").leads[0], SHARE);
+    ck_assert_int_eq(show(1, "two").leads[0], SHARE);
+    end();
+}
 
 /* librdkafka can block forever if Metadata omits a group's coordinator. */
-START_TEST(test_demotion__clients_leave_a_stalled_broker_that_stays_listed)
+TEST(test_demotion__clients_leave_a_stalled_broker_that_stays_listed)
 {
     static struct unit_client client;
     struct metadata_request_topic topic = {.name = WIRE_STR("t")};
@@ -169,24 +184,8 @@ START_TEST(test_demotion__clients_leave_a_stalled_broker_that_stays_listed)
     buffer_free(&client.in);
     end();
 }
-END_TEST
 
-START_TEST(test_demotion__the_only_possible_leader_stays)
-{
-    begin("");
-    ck_assert_int_eq(create(0, "one", 1), KAFKA_NONE);
-    ck_assert_int_eq(create(0, "two", 2), KAFKA_NONE);
-    sim_disk_stall(units[0].node, UINT64_MAX);
-    ck_assert_int_eq(create(1, "u", 3), KAFKA_NONE);
-    sim_run_for(sim, 10 * SIM_S);
-    ck_assert(verdict(1, 0).demoted);
-    ck_assert_int_eq(show(1, "one").leads[0], SHARE);
-    ck_assert_int_eq(show(1, "two").leads[0], SHARE);
-    end();
-}
-END_TEST
-
-START_TEST(test_demotion__can_be_turned_off)
+TEST(test_demotion__can_be_turned_off)
 {
     begin("leader.demotion.enable=false");
     sim_disk_stall(units[0].node, UINT64_MAX);
@@ -194,68 +193,6 @@ START_TEST(test_demotion__can_be_turned_off)
     ck_assert_int_eq(verdict(1, 0).cause, FITNESS_DISK_STALLED);
     ck_assert_int_eq(show(1, "t").leads[0], SHARE);
     end();
-}
-END_TEST
-
-START_TEST(test_demotion__the_controller_moves_away_from_a_broken_link)
-{
-    begin("");
-    sim_net_cut_both(sim, units[0].node, units[1].node);
-    sim_run_for(sim, 4 * SIM_S);
-    for (int i = 0; i < 30; i++) {
-        struct shown s = show(i % BROKERS, "t");
-        ck_assert(s.leads[0] + s.leads[2] == BROKERS * SHARE);
-        ck_assert(s.controller == 2 && s.listed[1]);
-        sim_run_for(sim, SIM_S);
-    }
-    end();
-}
-END_TEST
-
-START_TEST(test_demotion__one_pause_and_clean_restarts_demote_nobody)
-{
-    begin("");
-    sim_node_pause(units[0].node, sim_now_ns(sim) + 4 * SIM_S);
-    for (int round = 0; round < 4; round++) {
-        sim_run_for(sim, 10 * SIM_S);
-        for (int i = 0; i < BROKERS; i++) {
-            ck_assert_int_eq(verdict(1, i).cause, FITNESS_OK);
-            ck_assert_int_eq(show(1, "t").leads[i], SHARE);
-        }
-        unit_broker_stop(&units[0]);
-        sim_run_for(sim, 3 * SIM_S);
-        sim_node_restart(units[0].node);
-    }
-    end();
-}
-END_TEST
-
-/* An overloaded host delays pings as unevenly as a lossy network does. */
-START_TEST(test_demotion__jitter_is_not_packet_loss)
-{
-    begin("peer.silence.ms=2000");
-    for (int i = 1; i < BROKERS; i++) {
-        sim_net_delay(sim, units[0].node, units[i].node, 0, 100 * SIM_MS);
-    }
-    for (int i = 0; i < 30; i++) {
-        sim_run_for(sim, SIM_S);
-        ck_assert_int_eq(verdict(1, 0).cause, FITNESS_OK);
-    }
-    sim_net_delay(sim, NULL, NULL, 0, SIM_MS);
-    sim_net_drop(sim, units[0].node, NULL, 20, 0);
-    sim_run_for(sim, 15 * SIM_S);
-    ck_assert_int_eq(verdict(1, 0).cause, FITNESS_PACKET_LOSS);
-    end();
-}
-END_TEST
-
-/* Cuts the links from broker 0 to the brokers `first` to `last`. */
-static void isolate(int first, int last)
-{
-    for (int i = first; i <= last; i++) {
-        sim_net_cut_both(sim, units[0].node, units[i].node);
-    }
-    sim_run_for(sim, 4 * SIM_S);
 }
 
 static int32_t partition_led_by(int at, const char *name)
@@ -294,6 +231,135 @@ static int16_t produce(int at, const char *name)
     return a.responses[0].partition_responses[0].error_code;
 }
 
+/* The disk completes each write at once, but the event loop notices late. */
+static void delay_loop(void *node, enum sim_disk_kind kind)
+{
+    if (kind == SIM_DISK_WRITE) {
+        sim_node_pause(node, sim_now_ns(sim) + 80 * SIM_MS);
+    }
+}
+
+/* Produces through broker 1. Returns the first cause found in broker 0. */
+static enum fitness_cause produce_for(uint64_t seconds)
+{
+    uint64_t end_ns = sim_now_ns(sim) + seconds * SIM_S;
+    while (sim_now_ns(sim) < end_ns && verdict(1, 0).cause == FITNESS_OK) {
+        ck_assert_int_eq(produce(1, "t"), KAFKA_NONE);
+        sim_run_for(sim, 200 * SIM_MS);
+    }
+    return verdict(1, 0).cause;
+}
+
+TEST(test_demotion__a_late_event_loop_is_not_a_slow_disk)
+{
+    begin("");
+    sim_disk_on_op(units[0].node, delay_loop, units[0].node);
+    ck_assert_int_eq(produce_for(20), FITNESS_OK);
+    sim_disk_delay(units[0].node, false, SIM_DISK_WRITE, 80 * SIM_MS);
+    ck_assert_int_eq(produce_for(20), FITNESS_DISK_SLOW);
+    end();
+}
+
+static bool writers_stop;
+
+static void write_small_file(struct env_work *work)
+{
+    ck_assert_int_eq(env_file_write_whole(work->env, work->arg, "x", 1),
+                     ERR_OK);
+}
+
+static void write_again(struct env_work *work)
+{
+    if (!writers_stop) {
+        env_work_submit(work->env, ENV_POOL_IO, work);
+    }
+}
+
+/* Small writes to many replicas, as in a wide catch-up. */
+static void start_writers(struct env *env, void *arg)
+{
+    (void)arg;
+    for (int i = 0; i < 40; i++) {
+        char path[64];
+        snprintf(path, sizeof path, "/data/partitions/small-%d", i);
+        struct env_work *work = mem_alloc(sizeof *work);
+        *work = (struct env_work){.run = write_small_file,
+                                  .done = write_again,
+                                  .arg = mem_strdup(path)};
+        env_work_submit(env, ENV_POOL_IO, work);
+    }
+}
+
+TEST(test_demotion__a_disk_with_many_small_writes_is_busy)
+{
+    begin("");
+    writers_stop = false;
+    sim_node_call(units[0].node, SHARDS - 1, start_writers, NULL);
+    sim_disk_delay(units[0].node, false, SIM_DISK_WRITE, 80 * SIM_MS);
+    ck_assert_int_eq(produce_for(15), FITNESS_OK);
+    writers_stop = true;
+    ck_assert_int_eq(produce_for(15), FITNESS_DISK_SLOW);
+    end();
+}
+
+TEST(test_demotion__the_controller_moves_away_from_a_broken_link)
+{
+    begin("");
+    sim_net_cut_both(sim, units[0].node, units[1].node);
+    sim_run_for(sim, 4 * SIM_S);
+    for (int i = 0; i < 30; i++) {
+        struct shown s = show(i % BROKERS, "t");
+        ck_assert(s.leads[0] + s.leads[2] == BROKERS * SHARE);
+        ck_assert(s.controller == 2 && s.listed[1]);
+        sim_run_for(sim, SIM_S);
+    }
+    end();
+}
+
+TEST(test_demotion__one_pause_and_clean_restarts_demote_nobody)
+{
+    begin("");
+    sim_node_pause(units[0].node, sim_now_ns(sim) + 4 * SIM_S);
+    for (int round = 0; round < 4; round++) {
+        sim_run_for(sim, 10 * SIM_S);
+        for (int i = 0; i < BROKERS; i++) {
+            ck_assert_int_eq(verdict(1, i).cause, FITNESS_OK);
+            ck_assert_int_eq(show(1, "t").leads[i], SHARE);
+        }
+        unit_broker_stop(&units[0]);
+        sim_run_for(sim, 3 * SIM_S);
+        sim_node_restart(units[0].node);
+    }
+    end();
+}
+
+/* An overloaded host delays pings as unevenly as a lossy network does. */
+TEST(test_demotion__jitter_is_not_packet_loss)
+{
+    begin("peer.silence.ms=2000");
+    for (int i = 1; i < BROKERS; i++) {
+        sim_net_delay(sim, units[0].node, units[i].node, 0, 100 * SIM_MS);
+    }
+    for (int i = 0; i < 30; i++) {
+        sim_run_for(sim, SIM_S);
+        ck_assert_int_eq(verdict(1, 0).cause, FITNESS_OK);
+    }
+    sim_net_delay(sim, NULL, NULL, 0, SIM_MS);
+    sim_net_drop(sim, units[0].node, NULL, 20, 0);
+    sim_run_for(sim, 15 * SIM_S);
+    ck_assert_int_eq(verdict(1, 0).cause, FITNESS_PACKET_LOSS);
+    end();
+}
+
+/* Cuts the links from broker 0 to the brokers `first` to `last`. */
+static void isolate(int first, int last)
+{
+    for (int i = first; i <= last; i++) {
+        sim_net_cut_both(sim, units[0].node, units[i].node);
+    }
+    sim_run_for(sim, 4 * SIM_S);
+}
+
 static int coordinator(int at, struct wire_str key, bool transactional)
 {
     struct find_coordinator_request q = {.key = key,
@@ -315,7 +381,7 @@ static struct wire_str key_coordinated_by(int at, bool transactional)
     return wire_str_of(key);
 }
 
-START_TEST(test_demotion__a_deposed_coordinator_names_its_successor)
+TEST(test_demotion__a_deposed_coordinator_names_its_successor)
 {
     begin("");
     struct wire_str group = key_coordinated_by(0, false);
@@ -326,9 +392,8 @@ START_TEST(test_demotion__a_deposed_coordinator_names_its_successor)
                      coordinator(1, group, false));
     end();
 }
-END_TEST
 
-START_TEST(test_demotion__an_isolated_sole_replica_stays_listed)
+TEST(test_demotion__an_isolated_sole_replica_stays_listed)
 {
     begin("");
     ck_assert_int_eq(create(0, "one", 1), KAFKA_NONE);
@@ -340,9 +405,8 @@ START_TEST(test_demotion__an_isolated_sole_replica_stays_listed)
     ck_assert_int_eq(produce(0, "one"), KAFKA_NONE);
     end();
 }
-END_TEST
 
-START_TEST(test_demotion__a_slow_sole_replica_stays_listed)
+TEST(test_demotion__a_slow_sole_replica_stays_listed)
 {
     begin("");
     ck_assert_int_eq(create(0, "one", 1), KAFKA_NONE);
@@ -359,9 +423,8 @@ START_TEST(test_demotion__a_slow_sole_replica_stays_listed)
     }
     end();
 }
-END_TEST
 
-START_TEST(test_demotion__a_stalled_leader_without_successor_fails_produces)
+TEST(test_demotion__a_stalled_leader_without_successor_fails_produces, 1, 3)
 {
     begin("");
     ck_assert_int_eq(create(0, "few", (int16_t)_i), KAFKA_NONE);
@@ -377,9 +440,8 @@ START_TEST(test_demotion__a_stalled_leader_without_successor_fails_produces)
     ck_assert_int_eq(produce(0, "few"), KAFKA_NONE);
     end();
 }
-END_TEST
 
-START_TEST(test_demotion__markers_reach_an_isolated_sole_replica)
+TEST(test_demotion__markers_reach_an_isolated_sole_replica)
 {
     begin_with(5, "");
     ck_assert_int_eq(create(0, "one", 1), KAFKA_NONE);
@@ -418,9 +480,8 @@ START_TEST(test_demotion__markers_reach_an_isolated_sole_replica)
     ck_assert_int_eq(a.topics[0].partitions[0].offset, 1);
     end();
 }
-END_TEST
 
-START_TEST(test_demotion__a_change_in_flight_survives_packet_loss)
+TEST(test_demotion__a_change_in_flight_survives_packet_loss, 20, 24)
 {
     begin("");
     sim_net_drop(sim, units[0].node, NULL, (uint64_t)_i, 0);
@@ -434,9 +495,8 @@ START_TEST(test_demotion__a_change_in_flight_survives_packet_loss)
     }
     end();
 }
-END_TEST
 
-START_TEST(test_demotion__gateway_clients_leave_the_end_of_a_broken_link)
+TEST(test_demotion__gateway_clients_leave_the_end_of_a_broken_link)
 {
     static const char *const gateways[] = {"b0:9094", "b1:9094", "b2:9094"};
     static struct unit_client clients[BROKERS];
@@ -457,10 +517,9 @@ START_TEST(test_demotion__gateway_clients_leave_the_end_of_a_broken_link)
     }
     end();
 }
-END_TEST
 
 /* If _i is 1, the other brokers stall too, as on an overloaded host. */
-START_TEST(test_demotion__pauses_count_only_if_the_peers_have_none)
+TEST(test_demotion__pauses_count_only_if_the_peers_have_none, 0, 2)
 {
     bool demoted = false;
     begin("");
@@ -474,117 +533,4 @@ START_TEST(test_demotion__pauses_count_only_if_the_peers_have_none)
     }
     ck_assert_int_eq(demoted, !_i);
     end();
-}
-END_TEST
-
-/* The disk completes each write at once, but the event loop notices late. */
-static void delay_loop(void *node, enum sim_disk_kind kind)
-{
-    if (kind == SIM_DISK_WRITE) {
-        sim_node_pause(node, sim_now_ns(sim) + 80 * SIM_MS);
-    }
-}
-
-/* Produces through broker 1. Returns the first cause found in broker 0. */
-static enum fitness_cause produce_for(uint64_t seconds)
-{
-    uint64_t end_ns = sim_now_ns(sim) + seconds * SIM_S;
-    while (sim_now_ns(sim) < end_ns && verdict(1, 0).cause == FITNESS_OK) {
-        ck_assert_int_eq(produce(1, "t"), KAFKA_NONE);
-        sim_run_for(sim, 200 * SIM_MS);
-    }
-    return verdict(1, 0).cause;
-}
-
-START_TEST(test_demotion__a_late_event_loop_is_not_a_slow_disk)
-{
-    begin("");
-    sim_disk_on_op(units[0].node, delay_loop, units[0].node);
-    ck_assert_int_eq(produce_for(20), FITNESS_OK);
-    sim_disk_delay(units[0].node, false, SIM_DISK_WRITE, 80 * SIM_MS);
-    ck_assert_int_eq(produce_for(20), FITNESS_DISK_SLOW);
-    end();
-}
-END_TEST
-
-static bool writers_stop;
-
-static void write_small_file(struct env_work *work)
-{
-    ck_assert_int_eq(env_file_write_whole(work->env, work->arg, "x", 1),
-                     ERR_OK);
-}
-
-static void write_again(struct env_work *work)
-{
-    if (!writers_stop) {
-        env_work_submit(work->env, ENV_POOL_IO, work);
-    }
-}
-
-/* Small writes to many replicas, as in a wide catch-up. */
-static void start_writers(struct env *env, void *arg)
-{
-    (void)arg;
-    for (int i = 0; i < 40; i++) {
-        char path[64];
-        snprintf(path, sizeof path, "/data/partitions/small-%d", i);
-        struct env_work *work = mem_alloc(sizeof *work);
-        *work = (struct env_work){.run = write_small_file,
-                                  .done = write_again,
-                                  .arg = mem_strdup(path)};
-        env_work_submit(env, ENV_POOL_IO, work);
-    }
-}
-
-START_TEST(test_demotion__a_disk_with_many_small_writes_is_busy)
-{
-    begin("");
-    writers_stop = false;
-    sim_node_call(units[0].node, SHARDS - 1, start_writers, NULL);
-    sim_disk_delay(units[0].node, false, SIM_DISK_WRITE, 80 * SIM_MS);
-    ck_assert_int_eq(produce_for(15), FITNESS_OK);
-    writers_stop = true;
-    ck_assert_int_eq(produce_for(15), FITNESS_DISK_SLOW);
-    end();
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("demotion");
-    TCase *c = tcase_create("demotion");
-    tcase_set_timeout(c, 300);
-    tcase_add_test(c,
-                   test_demotion__leadership_leaves_a_stalled_disk_and_returns);
-    tcase_add_test(c, test_demotion__the_only_possible_leader_stays);
-    tcase_add_test(
-        c, test_demotion__clients_leave_a_stalled_broker_that_stays_listed);
-    tcase_add_test(c, test_demotion__can_be_turned_off);
-    tcase_add_test(c, test_demotion__a_late_event_loop_is_not_a_slow_disk);
-    tcase_add_test(c, test_demotion__a_disk_with_many_small_writes_is_busy);
-    tcase_add_test(c,
-                   test_demotion__the_controller_moves_away_from_a_broken_link);
-    tcase_add_test(c,
-                   test_demotion__one_pause_and_clean_restarts_demote_nobody);
-    tcase_add_test(c, test_demotion__jitter_is_not_packet_loss);
-    tcase_add_test(c, test_demotion__a_deposed_coordinator_names_its_successor);
-    tcase_add_test(c, test_demotion__an_isolated_sole_replica_stays_listed);
-    tcase_add_test(c, test_demotion__a_slow_sole_replica_stays_listed);
-    tcase_add_loop_test(
-        c, test_demotion__a_stalled_leader_without_successor_fails_produces, 1,
-        3);
-    tcase_add_test(c, test_demotion__markers_reach_an_isolated_sole_replica);
-    tcase_add_loop_test(
-        c, test_demotion__a_change_in_flight_survives_packet_loss, 20, 24);
-    tcase_add_test(
-        c, test_demotion__gateway_clients_leave_the_end_of_a_broken_link);
-    tcase_add_loop_test(
-        c, test_demotion__pauses_count_only_if_the_peers_have_none, 0, 2);
-    suite_add_tcase(suite, c);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

@@ -7,6 +7,7 @@
 #include "broker/cluster_health.h"
 #include "broker/shard/shard.h"
 #include "partition/storage/dump.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/share/share_world.h"
 
 #define KEEPER 0
@@ -146,9 +147,11 @@ static void remove_folder(struct env *env, void *arg)
     ck_assert_int_eq(env_dir_remove(env, "/data/diverged"), ERR_OK);
 }
 
+TEST_CASE("diverged", .timeout = 900, .setup = begin, .teardown = end);
+
 /* The new log is shorter than the lost one, longer, or so long that the leader
  * offers a state transfer. With bit 2, the keeper has restarted. */
-START_TEST(test_diverged__the_records_are_set_aside)
+TEST(test_diverged__the_records_are_set_aside, 0, 8)
 {
     int n_batches = (int[]){0, 1, 10, 200}[_i & 3];
     lose_the_cache();
@@ -170,9 +173,8 @@ START_TEST(test_diverged__the_records_are_set_aside)
     sim_node_call(node(KEEPER), 0, remove_folder, NULL);
     WORLD_AWAIT(problems()[0] == '\0');
 }
-END_TEST
 
-START_TEST(test_diverged__lost_metadata_costs_a_restart_and_no_records)
+TEST(test_diverged__lost_metadata_costs_a_restart_and_no_records)
 {
     world_create("lost", 1);
     lose_the_cache();
@@ -187,10 +189,9 @@ START_TEST(test_diverged__lost_metadata_costs_a_restart_and_no_records)
     expect_rejoined(15);
     ck_assert_ptr_nonnull(dir_with("/data/diverged/metadata."));
 }
-END_TEST
 
 /* The power fails at each step of setting the replica aside. */
-START_TEST(test_diverged__a_crash_loses_nothing)
+TEST(test_diverged__a_crash_loses_nothing, 0, 4)
 {
     lose_the_cache();
     world_produce(0, 10, 5);
@@ -205,7 +206,6 @@ START_TEST(test_diverged__a_crash_loses_nothing)
     world_restart(KEEPER);
     expect_rejoined(60);
 }
-END_TEST
 
 static bool armed;
 
@@ -219,7 +219,7 @@ static void fail_the_next_rename(void *arg, enum sim_disk_kind kind)
     }
 }
 
-START_TEST(test_diverged__an_interrupted_move_loses_nothing)
+TEST(test_diverged__an_interrupted_move_loses_nothing, 0, 2)
 {
     armed = false;
     lose_the_cache();
@@ -238,25 +238,4 @@ START_TEST(test_diverged__an_interrupted_move_loses_nothing)
     world.brokers[KEEPER].ready = false;
     world_restart(KEEPER);
     expect_rejoined(60);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("diverged");
-    TCase *c = tcase_create("diverged");
-    tcase_set_timeout(c, 900);
-    tcase_add_checked_fixture(c, begin, end);
-    tcase_add_loop_test(c, test_diverged__the_records_are_set_aside, 0, 8);
-    tcase_add_test(c,
-                   test_diverged__lost_metadata_costs_a_restart_and_no_records);
-    tcase_add_loop_test(c, test_diverged__a_crash_loses_nothing, 0, 4);
-    tcase_add_loop_test(c, test_diverged__an_interrupted_move_loses_nothing, 0,
-                        2);
-    suite_add_tcase(suite, c);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

@@ -1,6 +1,5 @@
 /* Metadata responses after a broker is killed. Only requests that name topics
  * still list the broker, for two seconds, and never as a leader. */
-#include <check.h>
 #include <stdio.h>
 
 #include "broker/broker_impl.h"
@@ -9,6 +8,7 @@
 #include "schema/api_versions.h"
 #include "schema/apis.h"
 #include "schema/metadata.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/unit_broker.h"
 #include "tests/unit/support/unit_client.h"
 
@@ -108,7 +108,9 @@ static void expect_dead(bool listed)
     }
 }
 
-START_TEST(test_failover__listed_to_who_names_topics)
+TEST_CASE("failover", .timeout = 300);
+
+TEST(test_failover__listed_to_who_names_topics, 1, 6)
 {
     begin((uint64_t)_i);
     ck_assert_int_gt(send_request(&clients[0], NAMED).leads, 0);
@@ -133,28 +135,6 @@ START_TEST(test_failover__listed_to_who_names_topics)
     }
     end();
 }
-END_TEST
-
-/* librdkafka can block forever if Metadata omits a group's coordinator. */
-START_TEST(test_failover__librdkafka_keeps_a_broker_that_may_restart)
-{
-    struct api_versions_request q = {
-        .client_software_name =
-            wire_str_of(_i == 0 ? "librdkafka" : "confluent-kafka-go"),
-        .client_software_version = WIRE_STR("2.16.0")};
-    struct api_versions_response a;
-    begin(1);
-    unit_client_call(&clients[0], API_API_VERSIONS, 3, &q, &a);
-    sim_node_crash(units[DEAD - 1].node, SIM_KILL);
-    sim_run_for(sim, 10 * LISTED_FOR);
-    struct told named = send_request(&clients[0], NAMED);
-    ck_assert(named.listed && named.leads == 0 && named.in_sync == 0);
-    ck_assert(!send_request(&clients[0], ALL).listed);
-    ck_assert(!send_request(&clients[0], NONE).listed);
-    ck_assert(!send_request(&clients[1], NAMED).listed);
-    end();
-}
-END_TEST
 
 /* How many partitions one response shows without a leader. */
 static int leaderless(struct unit_client *c)
@@ -171,7 +151,7 @@ static int leaderless(struct unit_client *c)
     return n;
 }
 
-START_TEST(test_failover__a_short_election_is_never_shown)
+TEST(test_failover__a_short_election_is_never_shown, 1, 5)
 {
     begin((uint64_t)_i);
     ck_assert_int_gt(send_request(&clients[0], NAMED).leads, 0);
@@ -184,9 +164,8 @@ START_TEST(test_failover__a_short_election_is_never_shown)
     ck_assert_int_eq(send_request(&clients[0], NAMED).leads, 0);
     end();
 }
-END_TEST
 
-START_TEST(test_failover__a_lost_majority_is_shown_at_once)
+TEST(test_failover__a_lost_majority_is_shown_at_once)
 {
     begin(1);
     sim_node_crash(units[1].node, SIM_KILL);
@@ -197,37 +176,9 @@ START_TEST(test_failover__a_lost_majority_is_shown_at_once)
     ck_assert_uint_lt(sim_now_ns(sim) - asked, MOMENT);
     end();
 }
-END_TEST
-
-static bool lists_all_brokers(void *arg)
-{
-    const struct unit_broker *unit = arg;
-    const struct image_broker *const *brokers = NULL;
-    return unit->ready && image_brokers(broker_shard(unit->broker, 0)->image,
-                                        &brokers) == BROKERS;
-}
-
-/* Otherwise, a failover right after a registration would look like a lost
- * majority, and responses would not wait for the election. */
-START_TEST(test_failover__a_new_broker_counts_as_reached_at_once)
-{
-    struct unit_broker *unit = &units[_i % BROKERS];
-    start_brokers((uint64_t)_i);
-    ck_assert(sim_run_while_not(sim, lists_all_brokers, unit, 60 * SIM_S));
-    sim_run_for(sim, SIM_MS);
-    for (unsigned i = 0; i < SHARDS; i++) {
-        const struct broker_shard *s = broker_shard(unit->broker, i);
-        for (node_id node = 1; node <= BROKERS; node++) {
-            ck_assert(peer_status_is_reached(s->peer_status, node));
-        }
-    }
-    sim_free(sim);
-    arena_free(&arena);
-}
-END_TEST
 
 /* The return of the preferred controller writes no metadata record. */
-START_TEST(test_failover__brokers_name_the_current_controller)
+TEST(test_failover__brokers_name_the_current_controller, 1, 9)
 {
     start_brokers((uint64_t)_i);
     sim_run_for(sim, 10 * SIM_S);
@@ -243,27 +194,49 @@ START_TEST(test_failover__brokers_name_the_current_controller)
     sim_free(sim);
     arena_free(&arena);
 }
-END_TEST
 
-int main(void)
+static bool lists_all_brokers(void *arg)
 {
-    Suite *suite = suite_create("failover");
-    TCase *c = tcase_create("failover");
-    tcase_set_timeout(c, 300);
-    tcase_add_loop_test(c, test_failover__listed_to_who_names_topics, 1, 6);
-    tcase_add_loop_test(c, test_failover__a_short_election_is_never_shown, 1,
-                        5);
-    tcase_add_test(c, test_failover__a_lost_majority_is_shown_at_once);
-    tcase_add_loop_test(c, test_failover__brokers_name_the_current_controller,
-                        1, 9);
-    tcase_add_loop_test(
-        c, test_failover__a_new_broker_counts_as_reached_at_once, 1, 13);
-    tcase_add_loop_test(
-        c, test_failover__librdkafka_keeps_a_broker_that_may_restart, 0, 2);
-    suite_add_tcase(suite, c);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
+    const struct unit_broker *unit = arg;
+    const struct image_broker *const *brokers = NULL;
+    return unit->ready && image_brokers(broker_shard(unit->broker, 0)->image,
+                                        &brokers) == BROKERS;
+}
+
+/* Otherwise, a failover right after a registration would look like a lost
+ * majority, and responses would not wait for the election. */
+TEST(test_failover__a_new_broker_counts_as_reached_at_once, 1, 13)
+{
+    struct unit_broker *unit = &units[_i % BROKERS];
+    start_brokers((uint64_t)_i);
+    ck_assert(sim_run_while_not(sim, lists_all_brokers, unit, 60 * SIM_S));
+    sim_run_for(sim, SIM_MS);
+    for (unsigned i = 0; i < SHARDS; i++) {
+        const struct broker_shard *s = broker_shard(unit->broker, i);
+        for (node_id node = 1; node <= BROKERS; node++) {
+            ck_assert(peer_status_is_reached(s->peer_status, node));
+        }
+    }
+    sim_free(sim);
+    arena_free(&arena);
+}
+
+/* librdkafka can block forever if Metadata omits a group's coordinator. */
+TEST(test_failover__librdkafka_keeps_a_broker_that_may_restart, 0, 2)
+{
+    struct api_versions_request q = {
+        .client_software_name =
+            wire_str_of(_i == 0 ? "librdkafka" : "confluent-kafka-go"),
+        .client_software_version = WIRE_STR("2.16.0")};
+    struct api_versions_response a;
+    begin(1);
+    unit_client_call(&clients[0], API_API_VERSIONS, 3, &q, &a);
+    sim_node_crash(units[DEAD - 1].node, SIM_KILL);
+    sim_run_for(sim, 10 * LISTED_FOR);
+    struct told named = send_request(&clients[0], NAMED);
+    ck_assert(named.listed && named.leads == 0 && named.in_sync == 0);
+    ck_assert(!send_request(&clients[0], ALL).listed);
+    ck_assert(!send_request(&clients[0], NONE).listed);
+    ck_assert(!send_request(&clients[1], NAMED).listed);
+    end();
 }

@@ -1,8 +1,8 @@
 /* Whether a cluster would survive the loss of a broker or a rack. */
-#include <check.h>
 #include <string.h>
 
 #include "broker/fault_tolerance.h"
+#include "tests/unit/support/runner/test.h"
 
 /* The first three strings have a character for each broker. Voters: v, or x if
  * down. Replicas of one partition: r, or x if out of sync. */
@@ -26,7 +26,7 @@ static const struct {
     {"aabbc", "vvvvv", "rrrrx", true, false, -1},
 };
 
-START_TEST(test_fault_tolerance__table)
+TEST(test_fault_tolerance__table, 0, sizeof cases / sizeof *cases)
 {
     static const char *const racks[] = {"a", "b", "c"};
     struct tolerance_broker brokers[8];
@@ -57,19 +57,4 @@ START_TEST(test_fault_tolerance__table)
         ck_assert_int_eq(t.warnings[i] != NULL, i == cases[_i].warning);
     }
     arena_free(&arena);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("fault_tolerance");
-    TCase *c = tcase_create("fault_tolerance");
-    tcase_add_loop_test(c, test_fault_tolerance__table, 0,
-                        sizeof cases / sizeof *cases);
-    suite_add_tcase(s, c);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? 0 : 1;
 }

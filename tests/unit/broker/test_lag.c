@@ -1,9 +1,8 @@
 /* The rule for consumer lag, in cases that real groups take long to reach. */
-#include <check.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "broker/lag.h"
+#include "tests/unit/support/runner/test.h"
 
 #define OLD LAG_STUCK_MS
 
@@ -26,7 +25,9 @@ static const struct {
     {{-1, -1, -1, 0, -1, -1, 0, -1, -1}, {LAG_READ, 0, ""}},
 };
 
-START_TEST(states_and_reasons)
+TEST_CASE("consumers");
+
+TEST(states_and_reasons, 0, sizeof cases / sizeof *cases)
 {
     struct arena text = {0};
     struct lag lag = lag_of_consumer(&cases[_i].facts, OLD, &text);
@@ -34,19 +35,4 @@ START_TEST(states_and_reasons)
     ck_assert_int_eq(lag.records, cases[_i].lag.records);
     ck_assert_ptr_nonnull(strstr(lag.why, cases[_i].lag.why));
     arena_free(&text);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("lag");
-    TCase *tc = tcase_create("consumers");
-    tcase_add_loop_test(tc, states_and_reasons, 0,
-                        sizeof cases / sizeof *cases);
-    suite_add_tcase(s, tc);
-    SRunner *runner = srunner_create(s);
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

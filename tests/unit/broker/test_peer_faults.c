@@ -1,5 +1,4 @@
 /* What a broker does about a peer that sends corrupt data, or was removed. */
-#include <check.h>
 #include <stdio.h>
 
 #include "broker/shard/shard.h"
@@ -9,6 +8,7 @@
 #include "schema/incremental_alter_configs.h"
 #include "schema/metadata.h"
 #include "schema/produce.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/unit_broker.h"
 #include "tests/unit/support/unit_client.h"
 
@@ -109,8 +109,10 @@ static void produce(void)
     batch_builder_free(&builder);
 }
 
+TEST_CASE("peer_faults", .timeout = 300);
+
 /* In a frame's header, and in a large Raft entry. */
-START_TEST(test_corruption__is_counted_for_its_sender)
+TEST(test_corruption__is_counted_for_its_sender, 0, 2)
 {
     begin(FOUNDERS);
     unit_broker_create(sim, &units[0], "t", FOUNDERS);
@@ -124,7 +126,6 @@ START_TEST(test_corruption__is_counted_for_its_sender)
     ck_assert_uint_eq(stats_of(0, 1)->checksum_failures, 0);
     end();
 }
-END_TEST
 
 static void remove_broker(int i)
 {
@@ -145,7 +146,7 @@ static void remove_broker(int i)
 }
 
 /* A founder, where no seeds are configured, and a broker that joined later. */
-START_TEST(test_removed__is_not_dialled_after_a_restart)
+TEST(test_removed__is_not_dialled_after_a_restart, 0, 2)
 {
     int removed = _i == 0 ? FOUNDERS - 1 : FOUNDERS;
     begin(BROKERS);
@@ -159,20 +160,4 @@ START_TEST(test_removed__is_not_dialled_after_a_restart)
     ck_assert(units[0].ready && stats_of(0, 1)->up);
     ck_assert_ptr_null(stats_of(0, removed));
     end();
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("peer_faults");
-    TCase *c = tcase_create("peer_faults");
-    tcase_set_timeout(c, 300);
-    tcase_add_loop_test(c, test_corruption__is_counted_for_its_sender, 0, 2);
-    tcase_add_loop_test(c, test_removed__is_not_dialled_after_a_restart, 0, 2);
-    suite_add_tcase(suite, c);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

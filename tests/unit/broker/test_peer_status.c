@@ -1,11 +1,10 @@
 /* Peer reports: their encoding, and the view that combines them. */
-#include <check.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/mem.h"
 #include "broker/limits.h"
 #include "broker/peers/peer_status.h"
+#include "tests/unit/support/runner/test.h"
 
 enum { A = 1, B = 2, C = 3 };
 
@@ -63,7 +62,9 @@ static void unreach(int at, node_id node)
     mem_free(old.nodes);
 }
 
-START_TEST(gone_when_nobody_reaches_it)
+TEST_CASE("words", .setup = setup, .teardown = teardown);
+
+TEST(gone_when_nobody_reaches_it)
 {
     ck_assert(!gone(C));
     brokers[2].reached = false;
@@ -75,18 +76,16 @@ START_TEST(gone_when_nobody_reaches_it)
     brokers[1].word = NULL; /* an older release, or no report yet */
     ck_assert(!gone(C));
 }
-END_TEST
 
-START_TEST(a_minority_judges_nobody)
+TEST(a_minority_judges_nobody)
 {
     brokers[1].reached = brokers[2].reached = false;
     unreach(0, B);
     unreach(0, C);
     ck_assert(!gone(B) && !gone(C));
 }
-END_TEST
 
-START_TEST(in_sync_as_the_leader_says)
+TEST(in_sync_as_the_leader_says)
 {
     node_id lagging = C;
     ck_assert(in_sync(&orders, B, C));
@@ -95,18 +94,16 @@ START_TEST(in_sync_as_the_leader_says)
     ck_assert(in_sync(&orders, B, A) && in_sync(&orders, B, B));
     ck_assert(in_sync(&others, B, C));
 }
-END_TEST
 
 /* The former leader's report applies until the next leader has reported. */
-START_TEST(in_sync_only_if_nobody_objects)
+TEST(in_sync_only_if_nobody_objects)
 {
     node_id lagging = C;
     peer_report_add(&words[0], &orders, &lagging, 1);
     ck_assert(!in_sync(&orders, B, C));
 }
-END_TEST
 
-START_TEST(a_leader_that_has_not_spoken)
+TEST(a_leader_that_has_not_spoken)
 {
     brokers[1].word = NULL;
     ck_assert(in_sync(&orders, B, B));
@@ -114,7 +111,6 @@ START_TEST(a_leader_that_has_not_spoken)
     brokers[1].silent = true; /* an older release never sends a report */
     ck_assert(in_sync(&orders, B, C));
 }
-END_TEST
 
 static void put_through(struct peer_report *word)
 {
@@ -144,7 +140,7 @@ static void put_through(struct peer_report *word)
     buffer_free(&b);
 }
 
-START_TEST(bytes)
+TEST(bytes)
 {
     const node_id lagging[] = {C, A};
     words[1].version = 0x123456789abcdef0;
@@ -154,9 +150,8 @@ START_TEST(bytes)
     ck_assert(!in_sync(&orders, B, A) && in_sync(&others, B, A));
     ck_assert(!in_sync(&others, B, C));
 }
-END_TEST
 
-START_TEST(findings_of_an_older_release_are_unknown)
+TEST(findings_of_an_older_release_are_unknown)
 {
     struct buffer b = {0};
     struct peer_report out,
@@ -175,22 +170,6 @@ START_TEST(findings_of_an_older_release_are_unknown)
     peer_report_free(&in);
     buffer_free(&b);
 }
-END_TEST
-
-/* Beyond the limit of named partitions, the lagging brokers are still
- * reported. */
-START_TEST(too_many_to_be_named)
-{
-    node_id lagging = C;
-    for (int i = 0; i < LIMIT_PEER_STATUS_LAGS + 10; i++) {
-        struct partition_id id = {{{9}}, i};
-        peer_report_add(&words[1], &id, &lagging, 1);
-    }
-    ck_assert_int_eq(words[1].n_lags, LIMIT_PEER_STATUS_LAGS);
-    ck_assert(!in_sync(&orders, B, C) && in_sync(&orders, B, A));
-    ck_assert(in_sync(&orders, A, C));
-}
-END_TEST
 
 static bool replica_is_full(const struct partition_id *id, node_id node)
 {
@@ -200,7 +179,7 @@ static bool replica_is_full(const struct partition_id *id, node_id node)
     return is;
 }
 
-START_TEST(a_full_directory_affects_only_its_replicas)
+TEST(a_full_directory_affects_only_its_replicas)
 {
     words[1].full = true; /* all that an older release reports */
     ck_assert(replica_is_full(&others, B));
@@ -221,26 +200,17 @@ START_TEST(a_full_directory_affects_only_its_replicas)
     }
     ck_assert(replica_is_full(&others, B));
 }
-END_TEST
 
-int main(void)
+/* Beyond the limit of named partitions, the lagging brokers are still
+ * reported. */
+TEST(too_many_to_be_named)
 {
-    Suite *s = suite_create("standing");
-    TCase *tc = tcase_create("words");
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_test(tc, gone_when_nobody_reaches_it);
-    tcase_add_test(tc, a_minority_judges_nobody);
-    tcase_add_test(tc, in_sync_as_the_leader_says);
-    tcase_add_test(tc, in_sync_only_if_nobody_objects);
-    tcase_add_test(tc, a_leader_that_has_not_spoken);
-    tcase_add_test(tc, bytes);
-    tcase_add_test(tc, findings_of_an_older_release_are_unknown);
-    tcase_add_test(tc, a_full_directory_affects_only_its_replicas);
-    tcase_add_test(tc, too_many_to_be_named);
-    suite_add_tcase(s, tc);
-    SRunner *runner = srunner_create(s);
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+    node_id lagging = C;
+    for (int i = 0; i < LIMIT_PEER_STATUS_LAGS + 10; i++) {
+        struct partition_id id = {{{9}}, i};
+        peer_report_add(&words[1], &id, &lagging, 1);
+    }
+    ck_assert_int_eq(words[1].n_lags, LIMIT_PEER_STATUS_LAGS);
+    ck_assert(!in_sync(&orders, B, C) && in_sync(&orders, B, A));
+    ck_assert(in_sync(&orders, A, C));
 }

@@ -1,6 +1,5 @@
 /* One simulated cluster with a broker in each region. Broker i has node id
  * i + 1 and rack "r<i>". Clients are close to every broker. */
-#include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -12,6 +11,7 @@
 #include "schema/create_topics.h"
 #include "schema/fetch.h"
 #include "schema/incremental_alter_configs.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/unit_broker.h"
 #include "tests/unit/support/unit_client.h"
 
@@ -238,9 +238,12 @@ static struct load *start_load(int32_t partition, int32_t bytes, int in_flight)
     return load;
 }
 
+TEST_CASE("regions", .timeout = 900, .teardown = end);
+
 /* ---- rate ---------------------------------------------------------------- */
+
 /* Small batches go through the WAL, and large ones bypass it. */
-START_TEST(test_regions__one_partition_fills_the_link_and_survives_its_region)
+TEST(test_regions__one_partition_fills_the_link_and_survives_its_region, 0, 2)
 {
     int32_t bytes = _i == 0 ? 64000 : 1000000;
     begin(3, 60, "");
@@ -260,9 +263,8 @@ START_TEST(test_regions__one_partition_fills_the_link_and_survives_its_region)
     ck_assert_int_ge(partition_high_watermark(replica(leader(0), 0)).v,
                      load->acknowledged);
 }
-END_TEST
 
-START_TEST(test_regions__a_small_wal_starves_no_partition)
+TEST(test_regions__a_small_wal_starves_no_partition, 0, 2)
 {
     struct load *loads[3];
     begin(3, 60,
@@ -286,11 +288,10 @@ START_TEST(test_regions__a_small_wal_starves_no_partition)
         lose_region(round);
     }
 }
-END_TEST
 
 /* Each broker retains entries for its followers, and is itself a follower of
  * the other brokers. */
-START_TEST(test_regions__leaders_do_not_wait_for_each_other)
+TEST(test_regions__leaders_do_not_wait_for_each_other)
 {
     struct load *loads[3];
     begin(3, 60, "wal.bytes.max=16777216\nwal.file.bytes=4194304\n");
@@ -304,10 +305,10 @@ START_TEST(test_regions__leaders_do_not_wait_for_each_other)
         ck_assert_int_gt(loads[i]->acknowledged, 1200);
     }
 }
-END_TEST
 
 /* ---- failure detection --------------------------------------------------- */
-START_TEST(test_regions__lost_packets_start_no_election)
+
+TEST(test_regions__lost_packets_start_no_election)
 {
     begin(3, 60, "");
     create(1, "r0");
@@ -321,9 +322,8 @@ START_TEST(test_regions__lost_packets_start_no_election)
     }
     ck_assert_uint_eq(partition_role(replica(1, 0)).term.v, term);
 }
-END_TEST
 
-START_TEST(test_regions__failover_takes_one_election_at_any_distance)
+TEST(test_regions__failover_takes_one_election_at_any_distance, 0, 4)
 {
     const uint64_t round_trips[] = {0, 2, 60, 250};
     const int limits[] = {1000, 1000, 2300, 4000};
@@ -335,10 +335,10 @@ START_TEST(test_regions__failover_takes_one_election_at_any_distance)
     AWAIT(leader(0) == 2, limits[_i]);
     ck_assert_uint_eq(partition_role(replica(2, 0)).term.v, term + 1);
 }
-END_TEST
 
 /* ---- pinned leaders ------------------------------------------------------ */
-START_TEST(test_regions__leaders_follow_the_order_of_racks)
+
+TEST(test_regions__leaders_follow_the_order_of_racks)
 {
     begin(3, 60, "");
     create(3, "r2, r1");
@@ -356,9 +356,8 @@ START_TEST(test_regions__leaders_follow_the_order_of_racks)
     restore_region(0);
     AWAIT(leads_all(0, 3), 20000);
 }
-END_TEST
 
-START_TEST(test_regions__a_replica_moves_to_the_rack_and_balancing_leaves_it)
+TEST(test_regions__a_replica_moves_to_the_rack_and_balancing_leaves_it)
 {
     const struct image_move *const *moves;
     begin(5, 60, "cluster.upkeep=auto\n");
@@ -371,7 +370,6 @@ START_TEST(test_regions__a_replica_moves_to_the_rack_and_balancing_leaves_it)
     ck_assert(leads_all(4, 5) && image_moves(shard(0)->image, &moves) == 0);
     ck_assert_uint_eq(image_version(shard(0)->image).v, version);
 }
-END_TEST
 
 /* ---- fetching from followers --------------------------------------------- */
 static struct fetch_response_partition fetch_in_r1(int broker, int64_t offset)
@@ -395,7 +393,7 @@ static struct fetch_response_partition fetch_in_r1(int broker, int64_t offset)
 }
 
 /* KAFKA-13767 */
-START_TEST(test_regions__a_redirect_does_not_wait_for_records)
+TEST(test_regions__a_redirect_does_not_wait_for_records)
 {
     begin(3, 60, "");
     create(1, "r0");
@@ -403,10 +401,9 @@ START_TEST(test_regions__a_redirect_does_not_wait_for_records)
     ck_assert_int_eq(fetch_in_r1(0, 0).preferred_read_replica, 2);
     ck_assert_uint_lt(sim_now_ns(sim) - start, SIM_S);
 }
-END_TEST
 
 /* KAFKA-14372 */
-START_TEST(test_regions__consumers_leave_a_stalled_follower)
+TEST(test_regions__consumers_leave_a_stalled_follower)
 {
     begin(3, 60, "");
     create(1, "r0");
@@ -427,10 +424,9 @@ START_TEST(test_regions__consumers_leave_a_stalled_follower)
     ck_assert_int_eq(fetch_in_r1(0, 0).preferred_read_replica, 2);
     ck_assert_int_gt(fetch_in_r1(1, 0).records.n, 0);
 }
-END_TEST
 
 /* The follower is still in sync, but Metadata no longer lists it. */
-START_TEST(test_regions__consumers_leave_a_slow_follower)
+TEST(test_regions__consumers_leave_a_slow_follower)
 {
     begin(3, 60, "");
     create(1, "r0");
@@ -440,34 +436,4 @@ START_TEST(test_regions__consumers_leave_a_slow_follower)
     ck_assert_int_eq(fetch_in_r1(0, 0).preferred_read_replica, -1);
     ck_assert_int_eq(fetch_in_r1(1, 0).error_code,
                      KAFKA_NOT_LEADER_OR_FOLLOWER);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("regions");
-    TCase *c = tcase_create("regions");
-    tcase_set_timeout(c, 900);
-    tcase_add_checked_fixture(c, NULL, end);
-    tcase_add_loop_test(
-        c, test_regions__one_partition_fills_the_link_and_survives_its_region,
-        0, 2);
-    tcase_add_loop_test(c, test_regions__a_small_wal_starves_no_partition, 0,
-                        2);
-    tcase_add_test(c, test_regions__leaders_do_not_wait_for_each_other);
-    tcase_add_test(c, test_regions__lost_packets_start_no_election);
-    tcase_add_loop_test(
-        c, test_regions__failover_takes_one_election_at_any_distance, 0, 4);
-    tcase_add_test(c, test_regions__leaders_follow_the_order_of_racks);
-    tcase_add_test(
-        c, test_regions__a_replica_moves_to_the_rack_and_balancing_leaves_it);
-    tcase_add_test(c, test_regions__a_redirect_does_not_wait_for_records);
-    tcase_add_test(c, test_regions__consumers_leave_a_stalled_follower);
-    tcase_add_test(c, test_regions__consumers_leave_a_slow_follower);
-    suite_add_tcase(suite, c);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

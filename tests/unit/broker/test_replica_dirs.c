@@ -1,13 +1,13 @@
 /* Which data directory holds a replica after the broker was killed. A kill
  * leaves name changes that are visible but not durable, and a later power
  * failure must not reverse what the start concluded from them. */
-#include <check.h>
 #include <stdio.h>
 
 #include "base/limits.h"
 #include "broker/disk/data_dirs.h"
 #include "partition/partition.h"
 #include "tests/sim/sim_env.h"
+#include "tests/unit/support/runner/test.h"
 
 #define REPLICA "t-0.gtgDHJTKKMosK05oEK8Zcw.4"
 #define SEGMENT "00000000000000000000.log"
@@ -156,7 +156,8 @@ static void call_sync_other_disk(struct env *of_node, void *arg)
     ck_assert_int_eq(env_fs_sync(of_node, disks[1 - found]), ERR_OK);
 }
 
-START_TEST(test_replica_dirs__a_power_failure_does_not_move_a_replica)
+TEST(test_replica_dirs__a_power_failure_does_not_move_a_replica, 0,
+     4 * N_STATES)
 {
     struct scenario s = {
         .state = _i / 4, .from = _i % 2, .other_disk_syncs = _i % 4 >= 2};
@@ -177,20 +178,4 @@ START_TEST(test_replica_dirs__a_power_failure_does_not_move_a_replica)
     restart(SIM_DROP_ALL);
     ck_assert_int_eq(found, chosen);
     sim_free(sim);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("replica_dirs");
-    TCase *c = tcase_create("replica_dirs");
-    tcase_add_loop_test(
-        c, test_replica_dirs__a_power_failure_does_not_move_a_replica, 0,
-        4 * N_STATES);
-    suite_add_tcase(suite, c);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

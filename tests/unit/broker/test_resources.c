@@ -1,6 +1,5 @@
 /* Tests the libuv environment when system resources fail: unresponsive name
  * servers, descriptor exhaustion, and a log pipe that is not read. */
-#include <check.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <netdb.h>
@@ -22,6 +21,7 @@
 #include "base/mem.h"
 #include "broker/resources.h"
 #include "broker/memory.h"
+#include "tests/unit/support/runner/test.h"
 
 static struct env *env;
 
@@ -135,9 +135,11 @@ static struct env_stream *connect_to(const char *host,
     return env_stream_connect(env, address, &ops, NULL);
 }
 
+TEST_CASE("surroundings", .timeout = 20, .setup = setup, .teardown = teardown);
+
 /* Hanging lookups, even on more than half of the threads, delay neither other
  * lookups nor shutdown. */
-START_TEST(test_names__the_silent_hold_nobody_up)
+TEST(test_names__the_silent_hold_nobody_up)
 {
     struct env_listener *listener;
     struct env_stream *waiting[LIMIT_LOOKUP_THREADS / 2 + 4];
@@ -153,10 +155,9 @@ START_TEST(test_names__the_silent_hold_nobody_up)
     ck_assert_int_eq(n_accepted, 1);
     env_stream_close(waiting[0]);
 }
-END_TEST
 
 /* In containers, the address of a host name changes often. */
-START_TEST(test_names__are_asked_for_again)
+TEST(test_names__are_asked_for_again)
 {
     struct env_listener *first, *second;
     char there[LIMIT_ADDRESS];
@@ -178,9 +179,8 @@ START_TEST(test_names__are_asked_for_again)
     ck_assert_str_eq(accepted_at, there);
     ck_assert_int_eq(n_accepted, 3);
 }
-END_TEST
 
-START_TEST(test_names__known_ones_do_not_delay_listening)
+TEST(test_names__known_ones_do_not_delay_listening)
 {
     struct env_listener *first, *second;
     env_uv_know("here");
@@ -191,7 +191,6 @@ START_TEST(test_names__known_ones_do_not_delay_listening)
     listen_at("here:0", &first);
     listen_at("here:0", &second);
 }
-END_TEST
 
 /* ---- descriptors --------------------------------------------------------- */
 static int taken[256], n_taken;
@@ -257,7 +256,7 @@ static double cpu_seconds(void)
     return (double)used.tv_sec + (double)used.tv_nsec / 1e9;
 }
 
-START_TEST(test_accept__without_descriptors_clients_hear_at_once)
+TEST(test_accept__without_descriptors_clients_hear_at_once)
 {
     struct env_listener *listener;
     int clients[4];
@@ -278,11 +277,10 @@ START_TEST(test_accept__without_descriptors_clients_hear_at_once)
     env_uv_run(env);
     ck_assert_int_eq(n_accepted, 1);
 }
-END_TEST
 
 /* Another thread took the spare descriptor too, so connections cannot even be
  * rejected. */
-START_TEST(test_accept__never_spins)
+TEST(test_accept__never_spins)
 {
     struct env_listener *listener;
     int client = socket(AF_INET, SOCK_STREAM, 0);
@@ -297,7 +295,6 @@ START_TEST(test_accept__never_spins)
     env_uv_run(env);
     ck_assert_int_eq(n_accepted, 1);
 }
-END_TEST
 
 static void keep(void *arg, struct env_stream *stream)
 {
@@ -308,7 +305,7 @@ static void keep(void *arg, struct env_stream *stream)
 }
 
 /* Clients are rejected before files and peers run out of descriptors. */
-START_TEST(test_accept__who_yields_leaves_the_rest)
+TEST(test_accept__who_yields_leaves_the_rest)
 {
     struct env_listener *clients, *peers;
     int fds[4];
@@ -332,9 +329,8 @@ START_TEST(test_accept__who_yields_leaves_the_rest)
     ck_assert(env_is_crowded(env));
     ck_assert_uint_eq(stream_limit_rejections(false).n, 1);
 }
-END_TEST
 
-START_TEST(test_descriptors__the_soft_limit_becomes_the_hard_one)
+TEST(test_descriptors__the_soft_limit_becomes_the_hard_one)
 {
     struct rlimit limit;
     getrlimit(RLIMIT_NOFILE, &limit);
@@ -344,7 +340,6 @@ START_TEST(test_descriptors__the_soft_limit_becomes_the_hard_one)
     getrlimit(RLIMIT_NOFILE, &limit);
     ck_assert_uint_eq(limit.rlim_cur, limit.rlim_max);
 }
-END_TEST
 
 /* ---- disks --------------------------------------------------------------- */
 /* Simulates direct I/O on a disk with 8 KiB blocks. */
@@ -363,7 +358,7 @@ ssize_t pwritev2(int fd, const struct iovec *iov, int n_iov, off_t offset,
     return pwritev(fd, iov, n_iov, offset);
 }
 
-START_TEST(test_disk__with_large_blocks_is_written_through_the_cache)
+TEST(test_disk__with_large_blocks_is_written_through_the_cache)
 {
     char dir[] = "/var/tmp/flotilla-test-XXXXXX", path[64];
     struct env_file *file;
@@ -393,7 +388,6 @@ START_TEST(test_disk__with_large_blocks_is_written_through_the_cache)
     env_file_close(file);
     ck_assert_int_eq(env_dir_remove(env, dir), ERR_OK);
 }
-END_TEST
 
 /* ---- control groups ------------------------------------------------------ */
 static char root[] = "/tmp/flotilla-test-XXXXXX";
@@ -430,7 +424,7 @@ static void machine_end(void)
 
 /* The lowest limit of a cgroup and its ancestors applies. "max" means
  * unlimited. */
-START_TEST(test_machine__nested_groups_of_version_2)
+TEST(test_machine__nested_groups_of_version_2)
 {
     machine_begin(
         "30 24 0:26 / /sys/fs/cgroup rw,nosuid shared:4 - cgroup2 "
@@ -445,11 +439,10 @@ START_TEST(test_machine__nested_groups_of_version_2)
     ck_assert_uint_eq(there.memory, 33554432);
     ck_assert_uint_eq(there.processors, 1);
 }
-END_TEST
 
 /* A container without a cgroup namespace sees its own cgroup as the root. Only
  * the kernel knows the ancestors. */
-START_TEST(test_machine__a_container_of_version_1)
+TEST(test_machine__a_container_of_version_1)
 {
     machine_begin(
         "34 30 0:29 /docker/c1 /sys/fs/cgroup/memory ro master:11 - "
@@ -467,9 +460,8 @@ START_TEST(test_machine__a_container_of_version_1)
     ck_assert_uint_eq(there.memory, 50331648);
     ck_assert_uint_eq(there.processors, 1);
 }
-END_TEST
 
-START_TEST(test_machine__without_bounds_it_is_the_machine)
+TEST(test_machine__without_bounds_it_is_the_machine)
 {
     machine_begin(
         "34 30 0:29 / /sys/fs/cgroup/memory rw - cgroup cgroup "
@@ -486,9 +478,8 @@ START_TEST(test_machine__without_bounds_it_is_the_machine)
     ck_assert_uint_eq(there.memory, here.memory);
     ck_assert_uint_eq(there.processors, here.processors);
 }
-END_TEST
 
-START_TEST(test_machine__threads_that_it_may_have)
+TEST(test_machine__threads_that_it_may_have)
 {
     struct rlimit before;
     ck_assert_int_eq(getrlimit(RLIMIT_NPROC, &before), 0);
@@ -505,7 +496,6 @@ START_TEST(test_machine__threads_that_it_may_have)
     ck_assert_int_eq(setrlimit(RLIMIT_NPROC, &before), 0);
     ck_assert(!is_root || setresuid(0, 0, 0) == 0);
 }
-END_TEST
 
 /* ---- fitting limits to the machine --------------------------------------- */
 static struct broker_config *config_with(const char *key, const char *value)
@@ -520,7 +510,7 @@ static struct broker_config *config_with(const char *key, const char *value)
 
 /* A broker's memory limits stay below the available memory for every practical
  * container size. A large machine keeps the defaults. */
-START_TEST(test_fit__bounds_follow_the_memory)
+TEST(test_fit__bounds_follow_the_memory)
 {
     struct machine m = {.processors = 2, .descriptors = 1 << 20};
     struct broker_config *c;
@@ -542,9 +532,8 @@ START_TEST(test_fit__bounds_follow_the_memory)
     ck_assert_int_eq(broker_config_int(c, "log.buffer.bytes"), 200000000);
     broker_config_free(c);
 }
-END_TEST
 
-START_TEST(test_fit__less_memory_never_raises_the_bound)
+TEST(test_fit__less_memory_never_raises_the_bound)
 {
     uint64_t before = 0;
     for (uint64_t mib = 64; mib < 4096; mib += mib / 16) {
@@ -557,10 +546,9 @@ START_TEST(test_fit__less_memory_never_raises_the_bound)
         broker_config_free(c);
     }
 }
-END_TEST
 
 /* The Helm chart's default memory, with 1 to 8 shards. */
-START_TEST(test_fit__ten_thousand_tls_connections_fit_in_2_gib)
+TEST(test_fit__ten_thousand_tls_connections_fit_in_2_gib, 1, 9)
 {
     struct machine m = {16, (uint64_t)2 << 30, 1 << 20, 4096};
     unsigned n_shards = (unsigned)_i;
@@ -576,9 +564,8 @@ START_TEST(test_fit__ten_thousand_tls_connections_fit_in_2_gib)
     ck_assert_uint_le(memory_bound(c, n_shards, 2, streams, 0), m.memory);
     broker_config_free(c);
 }
-END_TEST
 
-START_TEST(test_fit__compaction_counts_once_for_all_shards)
+TEST(test_fit__compaction_counts_once_for_all_shards)
 {
     static const char key[] = "log.cleaner.dedupe.buffer.size";
     struct machine m = {8, (uint64_t)2 << 30, 1 << 20, 4096};
@@ -594,9 +581,8 @@ START_TEST(test_fit__compaction_counts_once_for_all_shards)
     broker_config_free(c);
     broker_config_free(unset);
 }
-END_TEST
 
-START_TEST(test_fit__descriptors_are_for_files_first)
+TEST(test_fit__descriptors_are_for_files_first)
 {
     struct machine m = {
         .processors = 2, .memory = (uint64_t)16 << 30, .descriptors = 1024};
@@ -610,23 +596,8 @@ START_TEST(test_fit__descriptors_are_for_files_first)
     ck_assert_uint_gt(resources_streams(&m, c, 1).max, 16);
     broker_config_free(c);
 }
-END_TEST
 
-START_TEST(test_fit__more_request_memory_does_not_shrink_responses)
-{
-    struct machine m = {8, (uint64_t)4 << 30, 1 << 20, 4096};
-    char why[256];
-    struct broker_config *c = config_with("seeds", "a:1,b:1,c:1");
-    ck_assert_int_eq(broker_config_set(c, "request.memory.bytes", "536870912",
-                                       "test", NULL, why, sizeof why),
-                     ERR_OK);
-    resources_fit(&m, c, 2);
-    ck_assert_int_eq(broker_config_int(c, "response.memory.bytes"), 512 << 20);
-    broker_config_free(c);
-}
-END_TEST
-
-START_TEST(test_fit__shards)
+TEST(test_fit__shards)
 {
     struct machine m = {.processors = 1, .memory = (uint64_t)512 << 20};
     struct broker_config *c = config_with("seeds", "a:1,b:1,c:1");
@@ -651,7 +622,6 @@ START_TEST(test_fit__shards)
     ck_assert_uint_eq(resources_shards(&m, c, 2), 3);
     broker_config_free(c);
 }
-END_TEST
 
 static struct broker_config *config_with_features(int features)
 {
@@ -681,7 +651,7 @@ static struct broker_config *fitted_to(const struct machine *m, int features)
 }
 
 /* Without HTTP, with it, with the registry too, and with tiering too. */
-START_TEST(test_fit__client_limits_do_not_depend_on_the_cores)
+TEST(test_fit__client_limits_do_not_depend_on_the_cores, 0, 4)
 {
     static const char *const keys[] = {"socket.request.max.bytes",
                                        "response.memory.bytes",
@@ -701,9 +671,8 @@ START_TEST(test_fit__client_limits_do_not_depend_on_the_cores)
         broker_config_free(small);
     }
 }
-END_TEST
 
-START_TEST(test_fit__shards_that_do_not_fit_with_http_are_reduced)
+TEST(test_fit__shards_that_do_not_fit_with_http_are_reduced)
 {
     struct machine m = {16, (uint64_t)2 << 30, 1 << 20, 4096};
     struct broker_config *c = config_with_features(2);
@@ -712,9 +681,8 @@ START_TEST(test_fit__shards_that_do_not_fit_with_http_are_reduced)
     ck_assert_uint_eq(memory_registry(c), 128 << 20);
     broker_config_free(c);
 }
-END_TEST
 
-START_TEST(test_fit__shards_leave_descriptors_for_connections)
+TEST(test_fit__shards_leave_descriptors_for_connections)
 {
     struct machine m = {64, (uint64_t)64 << 30, 1024, 4096};
     struct broker_config *c = config_with_features(0);
@@ -723,7 +691,19 @@ START_TEST(test_fit__shards_leave_descriptors_for_connections)
     ck_assert_uint_ge(resources_streams(&m, c, n).max, 512);
     broker_config_free(c);
 }
-END_TEST
+
+TEST(test_fit__more_request_memory_does_not_shrink_responses)
+{
+    struct machine m = {8, (uint64_t)4 << 30, 1 << 20, 4096};
+    char why[256];
+    struct broker_config *c = config_with("seeds", "a:1,b:1,c:1");
+    ck_assert_int_eq(broker_config_set(c, "request.memory.bytes", "536870912",
+                                       "test", NULL, why, sizeof why),
+                     ERR_OK);
+    resources_fit(&m, c, 2);
+    ck_assert_int_eq(broker_config_int(c, "response.memory.bytes"), 512 << 20);
+    broker_config_free(c);
+}
 
 /* ---- the log ------------------------------------------------------------- */
 enum { LINES = 3000 };
@@ -760,7 +740,7 @@ static unsigned long read_lines(int from, unsigned long all)
     return lost;
 }
 
-START_TEST(test_log__a_full_pipe_loses_lines_and_says_how_many)
+TEST(test_log__a_full_pipe_loses_lines_and_says_how_many)
 {
     char text[600];
     int from = stderr_is_a_pipe();
@@ -772,9 +752,8 @@ START_TEST(test_log__a_full_pipe_loses_lines_and_says_how_many)
     }
     ck_assert_uint_gt(read_lines(from, LINES), LINES / 2);
 }
-END_TEST
 
-START_TEST(test_log__a_closed_pipe_ends_nobody)
+TEST(test_log__a_closed_pipe_ends_nobody)
 {
     close(stderr_is_a_pipe());
     env_uv_log_begin();
@@ -785,46 +764,4 @@ START_TEST(test_log__a_closed_pipe_ends_nobody)
     int from = stderr_is_a_pipe();
     env_uv_log_sink(NULL, LOG_INFO, "test", "somebody is there again");
     ck_assert_uint_eq(read_lines(from, 8), 7);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("surroundings");
-    TCase *tc = tcase_create("surroundings");
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_set_timeout(tc, 20);
-    tcase_add_test(tc, test_names__the_silent_hold_nobody_up);
-    tcase_add_test(tc, test_names__are_asked_for_again);
-    tcase_add_test(tc, test_names__known_ones_do_not_delay_listening);
-    tcase_add_test(tc, test_accept__without_descriptors_clients_hear_at_once);
-    tcase_add_test(tc, test_accept__never_spins);
-    tcase_add_test(tc, test_accept__who_yields_leaves_the_rest);
-    tcase_add_test(tc, test_descriptors__the_soft_limit_becomes_the_hard_one);
-    tcase_add_test(tc,
-                   test_disk__with_large_blocks_is_written_through_the_cache);
-    tcase_add_test(tc, test_machine__nested_groups_of_version_2);
-    tcase_add_test(tc, test_machine__a_container_of_version_1);
-    tcase_add_test(tc, test_machine__without_bounds_it_is_the_machine);
-    tcase_add_test(tc, test_machine__threads_that_it_may_have);
-    tcase_add_test(tc, test_fit__bounds_follow_the_memory);
-    tcase_add_test(tc, test_fit__less_memory_never_raises_the_bound);
-    tcase_add_loop_test(tc, test_fit__ten_thousand_tls_connections_fit_in_2_gib,
-                        1, 9);
-    tcase_add_test(tc, test_fit__compaction_counts_once_for_all_shards);
-    tcase_add_test(tc, test_fit__descriptors_are_for_files_first);
-    tcase_add_test(tc, test_fit__shards);
-    tcase_add_loop_test(tc, test_fit__client_limits_do_not_depend_on_the_cores,
-                        0, 4);
-    tcase_add_test(tc, test_fit__shards_that_do_not_fit_with_http_are_reduced);
-    tcase_add_test(tc, test_fit__shards_leave_descriptors_for_connections);
-    tcase_add_test(tc, test_fit__more_request_memory_does_not_shrink_responses);
-    tcase_add_test(tc, test_log__a_full_pipe_loses_lines_and_says_how_many);
-    tcase_add_test(tc, test_log__a_closed_pipe_ends_nobody);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

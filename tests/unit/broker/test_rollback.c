@@ -1,9 +1,9 @@
 /* Whole brokers in the simulator, one of which is restored from a snapshot. */
-#include <check.h>
 #include <stdio.h>
 
 #include "broker/broker_impl.h"
 #include "raft/group/group_impl.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/unit_broker.h"
 
 #define BROKERS_MAX 4
@@ -103,7 +103,9 @@ static void roll_back(void)
     sim_disk_copy_free(snapshot);
 }
 
-START_TEST(test_failed_starts__neither_hide_nor_feign_a_rollback)
+TEST_CASE("rollback", .timeout = 300);
+
+TEST(test_failed_starts__neither_hide_nor_feign_a_rollback, 0, 4)
 {
     bool rolls_back = _i % 2 == 0;
     begin((uint64_t)_i, 3);
@@ -125,7 +127,6 @@ START_TEST(test_failed_starts__neither_hide_nor_feign_a_rollback)
     ck_assert(is_rolled_back(restored) == rolls_back);
     sim_free(sim);
 }
-END_TEST
 
 static void mark_metadata(struct env *env, void *unit)
 {
@@ -137,7 +138,7 @@ static void mark_metadata(struct env *env, void *unit)
 
 /* The leader cannot know whether the other two brokers have elected a
  * successor. */
-START_TEST(test_poll__is_not_decided_by_a_leader_alone)
+TEST(test_poll__is_not_decided_by_a_leader_alone)
 {
     int leader = 0;
     begin(1, 3);
@@ -157,9 +158,8 @@ START_TEST(test_poll__is_not_decided_by_a_leader_alone)
     ck_assert_int_eq(marked_replicas(marked), 0);
     sim_free(sim);
 }
-END_TEST
 
-START_TEST(test_run__is_announced_when_it_begins_to_vote)
+TEST(test_run__is_announced_when_it_begins_to_vote, 1, 4)
 {
     begin((uint64_t)_i, 3);
     kill_broker(restored);
@@ -176,9 +176,8 @@ START_TEST(test_run__is_announced_when_it_begins_to_vote)
     }
     sim_free(sim);
 }
-END_TEST
 
-START_TEST(test_restart__marks_only_replicas_that_have_not_caught_up)
+TEST(test_restart__marks_only_replicas_that_have_not_caught_up)
 {
     begin(1, 4);
     unit_broker_create(sim, &units[0], "t", 8);
@@ -205,24 +204,4 @@ START_TEST(test_restart__marks_only_replicas_that_have_not_caught_up)
     sim_node_restart(units[3].node);
     await(has_caught_up, restored);
     sim_free(sim);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("rollback");
-    TCase *c = tcase_create("rollback");
-    tcase_set_timeout(c, 300);
-    tcase_add_loop_test(
-        c, test_failed_starts__neither_hide_nor_feign_a_rollback, 0, 4);
-    tcase_add_test(c, test_poll__is_not_decided_by_a_leader_alone);
-    tcase_add_loop_test(c, test_run__is_announced_when_it_begins_to_vote, 1, 4);
-    tcase_add_test(c,
-                   test_restart__marks_only_replicas_that_have_not_caught_up);
-    suite_add_tcase(suite, c);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

@@ -1,8 +1,6 @@
 /* A share group and a streams group on three simulated brokers of two shards,
  * whose coordinator is killed at a moment that the seed chooses. */
-#include <check.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "schema/alter_share_group_offsets.h"
 #include "schema/apis.h"
@@ -10,6 +8,7 @@
 #include "schema/find_coordinator.h"
 #include "schema/share_group_heartbeat.h"
 #include "schema/streams_group_heartbeat.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/unit_broker.h"
 #include "tests/unit/support/unit_client.h"
 
@@ -112,7 +111,9 @@ static void expect_start_offsets(int64_t of_first)
     }
 }
 
-START_TEST(test_share_group__is_reset_and_initialized_across_failovers)
+TEST_CASE("all", .timeout = 120);
+
+TEST(test_share_group__is_reset_and_initialized_across_failovers, 0, 8)
 {
     struct alter_share_group_offsets_request_partition first = {0};
     struct alter_share_group_offsets_request_topic starts = {
@@ -144,9 +145,8 @@ START_TEST(test_share_group__is_reset_and_initialized_across_failovers)
     expect_start_offsets(0);
     end();
 }
-END_TEST
 
-START_TEST(test_streams_group__gets_its_topics_and_tasks_across_failovers)
+TEST(test_streams_group__gets_its_topics_and_tasks_across_failovers, 0, 8)
 {
     struct streams_group_heartbeat_request_topic_info store = {
         .name = WIRE_STR("store")};
@@ -178,23 +178,4 @@ START_TEST(test_streams_group__gets_its_topics_and_tasks_across_failovers)
     ck_assert_int_eq(a.member_epoch, q.member_epoch);
     ck_assert_int_eq(a.active_tasks[0].n_partitions, PARTITIONS);
     end();
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("roster_cluster");
-    TCase *tc = tcase_create("all");
-    tcase_set_timeout(tc, 120);
-    tcase_add_loop_test(
-        tc, test_share_group__is_reset_and_initialized_across_failovers, 0, 8);
-    tcase_add_loop_test(
-        tc, test_streams_group__gets_its_topics_and_tasks_across_failovers, 0,
-        8);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

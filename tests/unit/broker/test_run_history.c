@@ -1,10 +1,9 @@
 /* A data directory's history of broker runs, and its record of each peer's
  * progress. */
-#include <check.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "broker/disk/run_history.h"
+#include "tests/unit/support/runner/test.h"
 
 static bool covers(const struct history *h, uint64_t number, uint64_t id,
                    uint64_t progress)
@@ -12,7 +11,9 @@ static bool covers(const struct history *h, uint64_t number, uint64_t id,
     return history_covers(h, &(struct run_mark){number, id, progress});
 }
 
-START_TEST(test_run__is_covered_as_far_as_recovery_found_it)
+TEST_CASE("history");
+
+TEST(test_run__is_covered_as_far_as_recovery_found_it)
 {
     struct history h = {0};
     history_begin_run(&h, 11, 0, 0);
@@ -22,9 +23,8 @@ START_TEST(test_run__is_covered_as_far_as_recovery_found_it)
     ck_assert(!covers(&h, 1, 11, 501));
     ck_assert(covers(&h, 2, 22, 9000));
 }
-END_TEST
 
-START_TEST(test_lost_run__is_not_made_up_for_by_restarts)
+TEST(test_lost_run__is_not_made_up_for_by_restarts)
 {
     struct history h = {0};
     for (uint64_t i = 1; i <= HISTORY_RUNS; i++) {
@@ -32,9 +32,8 @@ START_TEST(test_lost_run__is_not_made_up_for_by_restarts)
         ck_assert(!covers(&h, 2, 22, 1));
     }
 }
-END_TEST
 
-START_TEST(test_old_marks_and_new_logs__are_no_rollback)
+TEST(test_old_marks_and_new_logs__are_no_rollback)
 {
     struct history h = {0};
     for (uint64_t i = 1; i <= 3 * HISTORY_RUNS; i++) {
@@ -45,9 +44,8 @@ START_TEST(test_old_marks_and_new_logs__are_no_rollback)
     history_begin_run(&h, 7, 1, 3);
     ck_assert(covers(&h, 3 * HISTORY_RUNS, 100 + 3 * HISTORY_RUNS, 1u << 30));
 }
-END_TEST
 
-START_TEST(test_rollback__counts_once)
+TEST(test_rollback__counts_once)
 {
     struct history h = {0};
     history_begin_run(&h, 11, 0, 0);
@@ -59,9 +57,8 @@ START_TEST(test_rollback__counts_once)
     ck_assert(!covers(&h, 1, 11, 10));
     ck_assert_uint_eq(h.runs[h.n_runs - 1].number, 6);
 }
-END_TEST
 
-START_TEST(test_mark__is_kept_until_the_peer_has_checked_it)
+TEST(test_mark__is_kept_until_the_peer_has_checked_it)
 {
     struct history h = {0};
     const struct run_mark none = {0};
@@ -79,9 +76,8 @@ START_TEST(test_mark__is_kept_until_the_peer_has_checked_it)
     ck_assert(history_peer_runs(&h, &new_disk, &none));
     ck_assert_int_eq(h.n_peers, 1);
 }
-END_TEST
 
-START_TEST(test_file__is_bounded_and_checked)
+TEST(test_file__is_bounded_and_checked)
 {
     static struct history h, read;
     struct buffer bytes = {0}, again = {0};
@@ -105,23 +101,4 @@ START_TEST(test_file__is_bounded_and_checked)
     }
     buffer_free(&bytes);
     buffer_free(&again);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("history");
-    TCase *tc = tcase_create("history");
-    tcase_add_test(tc, test_run__is_covered_as_far_as_recovery_found_it);
-    tcase_add_test(tc, test_lost_run__is_not_made_up_for_by_restarts);
-    tcase_add_test(tc, test_old_marks_and_new_logs__are_no_rollback);
-    tcase_add_test(tc, test_rollback__counts_once);
-    tcase_add_test(tc, test_mark__is_kept_until_the_peer_has_checked_it);
-    tcase_add_test(tc, test_file__is_bounded_and_checked);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

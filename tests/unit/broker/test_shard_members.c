@@ -1,11 +1,11 @@
 /* Five brokers. A partition's replicas move, and the metadata learns late of
  * its Raft group's changes. */
-#include <check.h>
 #include <stdio.h>
 
 #include "broker/broker_impl.h"
 #include "metadata/member/quorum_recovery.h"
 #include "raft/group.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/unit_broker.h"
 
 #define BROKERS 5
@@ -166,25 +166,25 @@ static void hear_and_end_at(node_id node)
     sim_free(sim);
 }
 
-START_TEST(test_shard_members__a_move_is_taken_back_late)
+TEST_CASE("shard_members", .timeout = 120);
+
+TEST(test_shard_members__a_move_is_taken_back_late)
 {
     move_unheard();
     send_request(-1, 0, 0);
     hear_and_end_at(from);
 }
-END_TEST
 
-START_TEST(test_shard_members__a_move_is_wanted_again)
+TEST(test_shard_members__a_move_is_wanted_again)
 {
     move_unheard();
     send_request(-1, 0, 0);
     send_request(1, to, 0);
     hear_and_end_at(to);
 }
-END_TEST
 
 /* An added replica does not count until it votes. */
-START_TEST(test_shard_members__a_newcomer_is_cut_off)
+TEST(test_shard_members__a_newcomer_is_cut_off)
 {
     begin();
     send_request(0, from, 0);
@@ -201,11 +201,10 @@ START_TEST(test_shard_members__a_newcomer_is_cut_off)
     ck_assert_int_eq(leader(), from);
     sim_free(sim);
 }
-END_TEST
 
 /* A broker is down while the topic is created and its replica is reassigned.
  * When it returns, the majority needs its vote. */
-START_TEST(test_shard_members__a_leaving_replica_is_still_created)
+TEST(test_shard_members__a_leaving_replica_is_still_created)
 {
     begin();
     node_id lost = to % BROKERS + 1;
@@ -223,7 +222,6 @@ START_TEST(test_shard_members__a_leaving_replica_is_still_created)
     ck_assert(sim_run_while_not(sim, is_at, &to, 60 * SIM_S));
     hear_and_end_at(to);
 }
-END_TEST
 
 static node_id leader_seen_by(node_id node, unsigned shard)
 {
@@ -235,7 +233,7 @@ static node_id leader_seen_by(node_id node, unsigned shard)
 }
 
 /* A follower loses its leader and is then removed, all within one term. */
-START_TEST(test_shard_members__a_former_follower_names_the_leader)
+TEST(test_shard_members__a_former_follower_names_the_leader)
 {
     begin_with(2);
     node_id removed = to % BROKERS + 1;
@@ -253,7 +251,6 @@ START_TEST(test_shard_members__a_former_follower_names_the_leader)
     ck_assert_int_eq(leader_seen_by(removed, 1), from);
     sim_free(sim);
 }
-END_TEST
 
 static bool given_up, again;
 
@@ -281,7 +278,7 @@ static void watch(void *arg, struct sim_node *n)
 
 /* Cancels just as the metadata records the move's end. The removed replica must
  * not return. */
-START_TEST(test_shard_members__a_move_is_taken_back_as_it_ends)
+TEST(test_shard_members__a_move_is_taken_back_as_it_ends)
 {
     uint64_t back_in_time = 0, too_late = 2 * SIM_S;
     while (too_late - back_in_time > 10 * SIM_US) {
@@ -306,7 +303,6 @@ START_TEST(test_shard_members__a_move_is_taken_back_as_it_ends)
         sim_free(sim);
     }
 }
-END_TEST
 
 /* ---- metadata that is behind a Raft group -------------------------------- */
 /* Two brokers that are cut off from the controller. */
@@ -364,7 +360,7 @@ static bool is_known(void *arg)
 /* Two brokers miss a whole move in the metadata. The others then lose their
  * disks, and one of the two force-recovers its old metadata. The partition's
  * leader reports the missing change. */
-START_TEST(test_shard_members__of_a_move_that_nobody_knows)
+TEST(test_shard_members__of_a_move_that_nobody_knows)
 {
     int n = 0;
     begin();
@@ -396,7 +392,6 @@ START_TEST(test_shard_members__of_a_move_that_nobody_knows)
     ck_assert(sim_run_while_not(sim, is_known, NULL, 60 * SIM_S));
     sim_free(sim);
 }
-END_TEST
 
 /* Whether away[1] sees a Raft group of three members in which `to` and `leads`
  * vote. */
@@ -431,7 +426,7 @@ static bool reports_members(void *arg)
 /* The recovered metadata has missed a move, and the Raft group's current
  * majority is lost. The group has no leader, while the recovered metadata shows
  * a majority. The survivor reports the actual members. */
-START_TEST(test_shard_members__of_a_lost_majority_that_nobody_knows)
+TEST(test_shard_members__of_a_lost_majority_that_nobody_knows)
 {
     int n = 0;
     begin();
@@ -460,28 +455,4 @@ START_TEST(test_shard_members__of_a_lost_majority_that_nobody_knows)
                                 60 * SIM_S));
     ck_assert(sim_run_while_not(sim, reports_members, NULL, 60 * SIM_S));
     sim_free(sim);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("shard_members");
-    TCase *c = tcase_create("shard_members");
-    SRunner *runner;
-    int failed;
-    tcase_set_timeout(c, 120);
-    tcase_add_test(c, test_shard_members__a_move_is_taken_back_late);
-    tcase_add_test(c, test_shard_members__a_move_is_wanted_again);
-    tcase_add_test(c, test_shard_members__a_newcomer_is_cut_off);
-    tcase_add_test(c, test_shard_members__a_leaving_replica_is_still_created);
-    tcase_add_test(c, test_shard_members__a_former_follower_names_the_leader);
-    tcase_add_test(c, test_shard_members__a_move_is_taken_back_as_it_ends);
-    tcase_add_test(c, test_shard_members__of_a_move_that_nobody_knows);
-    tcase_add_test(c, test_shard_members__of_a_lost_majority_that_nobody_knows);
-    suite_add_tcase(suite, c);
-    runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

@@ -1,12 +1,12 @@
 /* Three brokers. A transaction coordinator learns late of the topics that it
  * writes markers to. */
-#include <check.h>
 #include <stdio.h>
 
 #include "broker/broker_impl.h"
 #include "schema/apis.h"
 #include "schema/header.h"
 #include "schema/txn_offset_commit.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/unit_broker.h"
 
 #define BROKERS 3
@@ -146,9 +146,11 @@ static struct producer_identity ask(enum transaction_request_kind kind,
     return a.req.next;
 }
 
+TEST_CASE("transaction_calls", .timeout = 120);
+
 /* The coordinator must write the marker to a topic that it does not know yet,
  * or the transaction would block consumers forever. */
-START_TEST(test_transaction_calls__topic_is_not_known_yet)
+TEST(test_transaction_calls__topic_is_not_known_yet)
 {
     begin();
     struct creation state = {.topic = TRANSACTIONS_TOPIC, .on = coordinates};
@@ -172,7 +174,6 @@ START_TEST(test_transaction_calls__topic_is_not_known_yet)
     ck_assert_int_eq(partition_end(led(&late)).v, 1);
     sim_free(sim);
 }
-END_TEST
 
 /* ---- a client ------------------------------------------------------------ */
 static struct {
@@ -302,7 +303,7 @@ static int16_t commit(struct sim_node *host, struct producer_identity me,
 
 /* The group was not added to the transaction. The error must not be fatal to a
  * client that can abort. */
-START_TEST(test_transaction_calls__offsets_of_no_part)
+TEST(test_transaction_calls__offsets_of_no_part)
 {
     begin();
     struct creation topics[] = {{.topic = TRANSACTIONS_TOPIC},
@@ -323,20 +324,4 @@ START_TEST(test_transaction_calls__offsets_of_no_part)
     ck_assert_int_eq(commit(host, me, 5), KAFKA_NONE);
     ck_assert_int_eq(commit(host, me, 4), KAFKA_NONE);
     sim_free(sim);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("transaction_calls");
-    TCase *c = tcase_create("transaction_calls");
-    tcase_set_timeout(c, 120);
-    tcase_add_test(c, test_transaction_calls__topic_is_not_known_yet);
-    tcase_add_test(c, test_transaction_calls__offsets_of_no_part);
-    suite_add_tcase(suite, c);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

@@ -25,6 +25,7 @@
 #include "schema/purge_topic.h"
 #include "schema/txn_offset_commit.h"
 #include "schema/undelete_topic.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/share/share_world.h"
 
 static const struct image *image(void)
@@ -128,7 +129,9 @@ static const char *offsets(void)
     return all;
 }
 
-START_TEST(test_undelete__beside_a_new_topic_and_across_restarts)
+TEST_CASE("undelete", .timeout = 900, .setup = begin, .teardown = world_end);
+
+TEST(test_undelete__beside_a_new_topic_and_across_restarts, 0, 2)
 {
     commit(7, _i == 1);
     WORLD_AWAIT(bytes_on_disk("/t-0.") > 0);
@@ -150,10 +153,9 @@ START_TEST(test_undelete__beside_a_new_topic_and_across_restarts)
     ck_assert_int_eq(purge(old, false), KAFKA_NONE);
     ck_assert_str_eq(offsets(), "t=2 ");
 }
-END_TEST
 
 /* The coordinator is cut off during the last change, and then replaced. */
-START_TEST(test_undelete__offsets_follow_a_swap_during_a_failover)
+TEST(test_undelete__offsets_follow_a_swap_during_a_failover)
 {
     commit(7, false);
     struct uuid first = world_delete_topic("t");
@@ -170,9 +172,8 @@ START_TEST(test_undelete__offsets_follow_a_swap_during_a_failover)
     world_run_ms(3000);
     ck_assert_str_eq(offsets(), "t=7 u=2 ");
 }
-END_TEST
 
-START_TEST(test_undelete__the_grace_period_ends)
+TEST(test_undelete__the_grace_period_ends)
 {
     world_set_cluster("topic.delete.grace.ms", "10000");
     commit(7, false);
@@ -185,7 +186,6 @@ START_TEST(test_undelete__the_grace_period_ends)
     ck_assert_int_eq(world_undelete_topic(old, "u"), KAFKA_UNKNOWN_TOPIC_ID);
     ck_assert_str_eq(offsets(), "t=0 ");
 }
-END_TEST
 
 static uint64_t count_offset_checks(void)
 {
@@ -197,7 +197,7 @@ static uint64_t count_offset_checks(void)
     return n;
 }
 
-START_TEST(test_undelete__ignores_the_offsets_of_other_topics)
+TEST(test_undelete__ignores_the_offsets_of_other_topics, 0, 2)
 {
     enum { OTHERS = 30 };
     world_create("other", 1);
@@ -213,7 +213,6 @@ START_TEST(test_undelete__ignores_the_offsets_of_other_topics)
     ck_assert_uint_gt(count_offset_checks(), 0);
     ck_assert_uint_lt(count_offset_checks(), OTHERS);
 }
-END_TEST
 
 static int count_deleted(void)
 {
@@ -249,22 +248,8 @@ static void delete_many(struct wire_str *names, int n)
     ck_assert_int_ge(count_deleted(), n);
 }
 
-START_TEST(test_undelete__any_number_of_topics_is_purged_in_one_round)
-{
-    const int n = 3 * LIMIT_METADATA_PART + 1;
-    assert_set_thorough(false);
-    world_set_cluster("topic.delete.grace.ms", "2000");
-    delete_many(create_many(n), n);
-    while (count_deleted() == n) {
-        world_run_ms(10);
-    }
-    world_run_ms(400); /* less than two rounds */
-    ck_assert_int_eq(count_deleted(), 0);
-}
-END_TEST
-
 /* The end of a timed drain stands for the controller's other automatic work. */
-START_TEST(test_undelete__constant_purges_delay_no_other_maintenance)
+TEST(test_undelete__constant_purges_delay_no_other_maintenance)
 {
     struct wire_str *names = create_many(100);
     int64_t until_ms = env_wall_ms(sim_env(world.brokers[0].node, 0)) + 3000;
@@ -285,7 +270,48 @@ START_TEST(test_undelete__constant_purges_delay_no_other_maintenance)
     }
     ck_assert_int_eq(image_drain(image(), 3), DRAIN_NONE);
 }
-END_TEST
+
+TEST(test_undelete__any_number_of_topics_is_purged_in_one_round)
+{
+    const int n = 3 * LIMIT_METADATA_PART + 1;
+    assert_set_thorough(false);
+    world_set_cluster("topic.delete.grace.ms", "2000");
+    delete_many(create_many(n), n);
+    while (count_deleted() == n) {
+        world_run_ms(10);
+    }
+    world_run_ms(400); /* less than two rounds */
+    ck_assert_int_eq(count_deleted(), 0);
+}
+
+/* Adds an allow ACL, which implicitly denies everything else on the
+ * resource. */
+static void allow(int8_t resource, const char *name, int8_t operation)
+{
+    struct create_acls_request_creation c = {
+        resource,      wire_str_of(name),
+        ACL_LITERAL,   WIRE_STR("User:ANONYMOUS"),
+        WIRE_STR("*"), operation,
+        ACL_ALLOW};
+    struct create_acls_request q = {&c, 1};
+    struct create_acls_response a;
+    world_request(0, API_CREATE_ACLS, 2, &q, &a);
+    ck_assert_int_eq(a.results[0].error_code, KAFKA_NONE);
+}
+
+/* Under another name, other users could purge, trim or change the topic. */
+TEST(test_undelete__another_name_needs_delete_on_the_old_name, 0, 2)
+{
+    struct uuid old = world_delete_topic("t");
+    allow(ACL_CLUSTER, ACL_CLUSTER_NAME, ACL_ALTER);
+    allow(ACL_TOPIC, "t", ACL_READ);
+    allow(ACL_TOPIC, "mine", ACL_ALL);
+    ck_assert_int_eq(world_undelete_topic(old, "mine"),
+                     KAFKA_TOPIC_AUTHORIZATION_FAILED);
+    allow(_i ? ACL_CLUSTER : ACL_TOPIC, _i ? ACL_CLUSTER_NAME : "t",
+          ACL_DELETE);
+    ck_assert_int_eq(world_undelete_topic(old, "mine"), KAFKA_NONE);
+}
 
 /* The simulated disk frees a file's space once its removal is durable. */
 static void sync_disk(struct env *env, void *arg)
@@ -294,7 +320,7 @@ static void sync_disk(struct env *env, void *arg)
     ck_assert_int_eq(env_fs_sync(env, "/data"), ERR_OK);
 }
 
-START_TEST(test_undelete__a_low_disk_purges_only_what_it_needs)
+TEST(test_undelete__a_low_disk_purges_only_what_it_needs)
 {
     world.value_bytes = 100000;
     world_produce(0, 10, 8);
@@ -318,7 +344,6 @@ START_TEST(test_undelete__a_low_disk_purges_only_what_it_needs)
     world_run_ms(10000);
     ck_assert_int_eq(world_undelete_topic(small, "t"), KAFKA_NONE);
 }
-END_TEST
 
 static void write_unfinished_copy(struct env *env, void *arg)
 {
@@ -334,7 +359,7 @@ static void write_unfinished_copy(struct env *env, void *arg)
 }
 
 /* The file system frees the copy's space five seconds after the start. */
-START_TEST(test_undelete__a_copy_that_a_crash_has_left_purges_nothing)
+TEST(test_undelete__a_copy_that_a_crash_has_left_purges_nothing)
 {
     struct sim_node *node = world.brokers[1].node;
     struct uuid deleted = world_delete_topic("t");
@@ -355,7 +380,6 @@ START_TEST(test_undelete__a_copy_that_a_crash_has_left_purges_nothing)
     world_run_ms(20000);
     ck_assert_ptr_nonnull(image_stored_topic(image(), &deleted));
 }
-END_TEST
 
 static void begin_transaction(void)
 {
@@ -403,7 +427,7 @@ static int offset_error(const char *topic)
 
 /* Bit 0 of _i: a new topic takes the name. Bit 1: the transaction ends after
  * the undelete. */
-START_TEST(test_undelete__an_open_transaction_still_commits)
+TEST(test_undelete__an_open_transaction_still_commits, 0, 4)
 {
     commit(1, false);
     begin_transaction();
@@ -430,9 +454,8 @@ START_TEST(test_undelete__an_open_transaction_still_commits)
     ck_assert(!(_i & 1) || partition_last_stable(leader_of("t")).v == 3);
     ck_assert_str_eq(offsets(), "u=9 ");
 }
-END_TEST
 
-START_TEST(test_undelete__waiting_fetches_end_and_share_groups_resume)
+TEST(test_undelete__waiting_fetches_end_and_share_groups_resume)
 {
     struct share_member *m = member_new("m");
     ck_assert_str_eq(member_fetch(m, 5), "0-4:1");
@@ -458,7 +481,6 @@ START_TEST(test_undelete__waiting_fetches_end_and_share_groups_resume)
     ck_assert_int_eq(world_undelete_topic(old, "t"), KAFKA_NONE);
     ck_assert_str_eq(member_fetch(member_new("n"), 5), "5-9:1");
 }
-END_TEST
 
 static void reset_queue(const char *topic, int64_t offset)
 {
@@ -476,7 +498,7 @@ static void reset_queue(const char *topic, int64_t offset)
 }
 
 /* Links and backups copy only the topics that a share group lists. */
-START_TEST(test_undelete__a_share_group_that_changed_still_lists_the_topic)
+TEST(test_undelete__a_share_group_that_changed_still_lists_the_topic)
 {
     commit(1, false); /* waits for the coordinator */
     reset_queue("t", 4);
@@ -494,24 +516,8 @@ START_TEST(test_undelete__a_share_group_that_changed_still_lists_the_topic)
     ck_assert_int_eq(a.groups[0].n_topics, 2);
     ck_assert_int_eq(a.groups[0].topics[0].partitions[0].start_offset, 4);
 }
-END_TEST
 
-/* Adds an allow ACL, which implicitly denies everything else on the
- * resource. */
-static void allow(int8_t resource, const char *name, int8_t operation)
-{
-    struct create_acls_request_creation c = {
-        resource,      wire_str_of(name),
-        ACL_LITERAL,   WIRE_STR("User:ANONYMOUS"),
-        WIRE_STR("*"), operation,
-        ACL_ALLOW};
-    struct create_acls_request q = {&c, 1};
-    struct create_acls_response a;
-    world_request(0, API_CREATE_ACLS, 2, &q, &a);
-    ck_assert_int_eq(a.results[0].error_code, KAFKA_NONE);
-}
-
-START_TEST(test_undelete__needs_read_on_the_old_name_and_create_on_the_new)
+TEST(test_undelete__needs_read_on_the_old_name_and_create_on_the_new)
 {
     struct uuid old = world_delete_topic("t");
     allow(ACL_CLUSTER, ACL_CLUSTER_NAME, ACL_ALTER);
@@ -525,57 +531,4 @@ START_TEST(test_undelete__needs_read_on_the_old_name_and_create_on_the_new)
     ck_assert_int_eq(purge(old, true), KAFKA_TOPIC_AUTHORIZATION_FAILED);
     allow(ACL_TOPIC, "t", ACL_CREATE);
     ck_assert_int_eq(world_undelete_topic(old, "t"), KAFKA_NONE);
-}
-END_TEST
-
-/* Under another name, other users could purge, trim or change the topic. */
-START_TEST(test_undelete__another_name_needs_delete_on_the_old_name)
-{
-    struct uuid old = world_delete_topic("t");
-    allow(ACL_CLUSTER, ACL_CLUSTER_NAME, ACL_ALTER);
-    allow(ACL_TOPIC, "t", ACL_READ);
-    allow(ACL_TOPIC, "mine", ACL_ALL);
-    ck_assert_int_eq(world_undelete_topic(old, "mine"),
-                     KAFKA_TOPIC_AUTHORIZATION_FAILED);
-    allow(_i ? ACL_CLUSTER : ACL_TOPIC, _i ? ACL_CLUSTER_NAME : "t",
-          ACL_DELETE);
-    ck_assert_int_eq(world_undelete_topic(old, "mine"), KAFKA_NONE);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("undelete");
-    TCase *c = tcase_create("undelete");
-    tcase_set_timeout(c, 900);
-    tcase_add_checked_fixture(c, begin, world_end);
-    tcase_add_loop_test(
-        c, test_undelete__beside_a_new_topic_and_across_restarts, 0, 2);
-    tcase_add_test(c, test_undelete__offsets_follow_a_swap_during_a_failover);
-    tcase_add_test(c, test_undelete__the_grace_period_ends);
-    tcase_add_loop_test(c, test_undelete__ignores_the_offsets_of_other_topics,
-                        0, 2);
-    tcase_add_test(c,
-                   test_undelete__constant_purges_delay_no_other_maintenance);
-    tcase_add_test(c,
-                   test_undelete__any_number_of_topics_is_purged_in_one_round);
-    tcase_add_loop_test(
-        c, test_undelete__another_name_needs_delete_on_the_old_name, 0, 2);
-    tcase_add_test(c, test_undelete__a_low_disk_purges_only_what_it_needs);
-    tcase_add_test(c,
-                   test_undelete__a_copy_that_a_crash_has_left_purges_nothing);
-    tcase_add_loop_test(c, test_undelete__an_open_transaction_still_commits, 0,
-                        4);
-    tcase_add_test(c,
-                   test_undelete__waiting_fetches_end_and_share_groups_resume);
-    tcase_add_test(
-        c, test_undelete__a_share_group_that_changed_still_lists_the_topic);
-    tcase_add_test(
-        c, test_undelete__needs_read_on_the_old_name_and_create_on_the_new);
-    suite_add_tcase(suite, c);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

@@ -1,7 +1,6 @@
 /* Requests that are in flight when their leader's disk stalls or fills up. Each
  * must get a retriable error while the fault lasts, whether or not another
  * replica can lead, and must succeed afterwards. */
-#include <check.h>
 #include <stdio.h>
 
 #include "base/kafka_error.h"
@@ -20,6 +19,7 @@
 #include "schema/offset_commit.h"
 #include "schema/produce.h"
 #include "schema/write_txn_markers.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/unit_broker.h"
 #include "tests/unit/support/unit_client.h"
 
@@ -316,9 +316,12 @@ static void hang_up(struct unit_client *c)
     buffer_free(&c->in);
 }
 
+TEST_CASE("waiting_requests", .timeout = 300);
+
 /* ---- tests --------------------------------------------------------------- */
+
 /* With one to three replicas, on a stalled and on a full disk. */
-START_TEST(test_waiting__writes_fail)
+TEST(test_waiting__writes_fail, 0, 6)
 {
     struct unit_client *clients[KINDS];
     begin(1 + _i % 3);
@@ -340,9 +343,8 @@ START_TEST(test_waiting__writes_fail)
     expect_success();
     end();
 }
-END_TEST
 
-START_TEST(test_waiting__polls_and_joins_end_with_the_leadership)
+TEST(test_waiting__polls_and_joins_end_with_the_leadership, 0, 2)
 {
     struct join_group_response joined;
     begin(3);
@@ -368,10 +370,38 @@ START_TEST(test_waiting__polls_and_joins_end_with_the_leadership)
     hang_up(commit);
     end();
 }
-END_TEST
+
+/* After a restart, the records are only in the segments. */
+static void restart_victim(void)
+{
+    sim_run_for(sim, 5 * SIM_S);
+    unit_broker_stop(&units[0]);
+    sim_run_for(sim, 10 * SIM_S);
+    sim_node_restart(units[0].node);
+    sim_run_for(sim, 10 * SIM_S);
+}
+
+TEST(test_waiting__a_fetch_of_a_hung_disk_fails_without_spinning)
+{
+    begin(1);
+    restart_victim();
+    struct unit_client *c = connect_to_victim();
+    set_fault(false, true);
+    for (int i = 0; i < 3; i++) {
+        uint64_t began = sim_now_ns(sim);
+        fetch_send(c, 1, 500);
+        expect_retriable("Fetch", fetch_result(c), began);
+        ck_assert_uint_ge(sim_now_ns(sim) - began, 500 * SIM_MS);
+    }
+    set_fault(false, false);
+    fetch_send(c, 1, 2000);
+    ck_assert_int_eq(fetch_result(c), KAFKA_NONE);
+    hang_up(c);
+    end();
+}
 
 /* It needs a read barrier. The disk is full for a moment, or stays full. */
-START_TEST(test_waiting__list_offsets_outlasts_a_moment_without_space)
+TEST(test_waiting__list_offsets_outlasts_a_moment_without_space, 0, 2)
 {
     struct list_offsets_request_partition p = {.timestamp = -1};
     struct list_offsets_request_topic t = {WIRE_STR("t"), &p, 1};
@@ -400,41 +430,10 @@ START_TEST(test_waiting__list_offsets_outlasts_a_moment_without_space)
     hang_up(list);
     end();
 }
-END_TEST
-
-/* After a restart, the records are only in the segments. */
-static void restart_victim(void)
-{
-    sim_run_for(sim, 5 * SIM_S);
-    unit_broker_stop(&units[0]);
-    sim_run_for(sim, 10 * SIM_S);
-    sim_node_restart(units[0].node);
-    sim_run_for(sim, 10 * SIM_S);
-}
-
-START_TEST(test_waiting__a_fetch_of_a_hung_disk_fails_without_spinning)
-{
-    begin(1);
-    restart_victim();
-    struct unit_client *c = connect_to_victim();
-    set_fault(false, true);
-    for (int i = 0; i < 3; i++) {
-        uint64_t began = sim_now_ns(sim);
-        fetch_send(c, 1, 500);
-        expect_retriable("Fetch", fetch_result(c), began);
-        ck_assert_uint_ge(sim_now_ns(sim) - began, 500 * SIM_MS);
-    }
-    set_fault(false, false);
-    fetch_send(c, 1, 2000);
-    ck_assert_int_eq(fetch_result(c), KAFKA_NONE);
-    hang_up(c);
-    end();
-}
-END_TEST
 
 /* Broker 0 is the first replica of one new partition, and the other replicas
  * expect it to campaign. */
-START_TEST(test_waiting__new_partitions_do_not_wait_for_a_slow_directory)
+TEST(test_waiting__new_partitions_do_not_wait_for_a_slow_directory)
 {
     begin(BROKERS);
     restart_victim();
@@ -453,27 +452,4 @@ START_TEST(test_waiting__new_partitions_do_not_wait_for_a_slow_directory)
     ck_assert_uint_lt(sim_now_ns(sim) - began, 2 * SIM_S);
     hang_up(c);
     end();
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("waiting_requests");
-    TCase *c = tcase_create("waiting_requests");
-    tcase_set_timeout(c, 300);
-    tcase_add_loop_test(c, test_waiting__writes_fail, 0, 6);
-    tcase_add_loop_test(
-        c, test_waiting__polls_and_joins_end_with_the_leadership, 0, 2);
-    tcase_add_test(c,
-                   test_waiting__a_fetch_of_a_hung_disk_fails_without_spinning);
-    tcase_add_loop_test(
-        c, test_waiting__list_offsets_outlasts_a_moment_without_space, 0, 2);
-    tcase_add_test(
-        c, test_waiting__new_partitions_do_not_wait_for_a_slow_directory);
-    suite_add_tcase(suite, c);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

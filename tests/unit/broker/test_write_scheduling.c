@@ -2,8 +2,11 @@
  * partitions. */
 #include "base/env/scheduler/io_scheduler.h"
 #include "tests/unit/support/load/produced_topic.h"
+#include "tests/unit/support/runner/test.h"
 
-START_TEST(test_scheduling__many_partitions_need_larger_runs)
+TEST_CASE("write_scheduling", .timeout = 300, .teardown = end);
+
+TEST(test_scheduling__many_partitions_need_larger_runs)
 {
     begin(64, "wal.apart.bytes=8192");
     ck_assert_uint_gt(produce(32, 12000), 32 * 12000 / 4);
@@ -12,7 +15,6 @@ START_TEST(test_scheduling__many_partitions_need_larger_runs)
     ck_assert_uint_lt(produce(64, 12000), 64 * 12000 / 4);
     ck_assert_uint_gt(produce(64, 17000), 64 * 17000 / 2);
 }
-END_TEST
 
 /* Sets the disk's latency, and writes until the broker has measured it. */
 static void change_latency(uint64_t ns)
@@ -25,7 +27,7 @@ static void change_latency(uint64_t ns)
     sim_run_for(sim, 10 * SIM_S);
 }
 
-START_TEST(test_scheduling__the_bypass_follows_the_disk)
+TEST(test_scheduling__the_bypass_follows_the_disk, 0, 2)
 {
     bool is_adaptive = _i == 0;
     begin(8, is_adaptive ? "" : "wal.apart.adaptive=false");
@@ -37,24 +39,6 @@ START_TEST(test_scheduling__the_bypass_follows_the_disk)
         ck_assert_uint_gt(produce(1, 65536), 0);
     }
 }
-END_TEST
-
-static bool receipt_has_copy_of(int32_t bytes)
-{
-    enum { AT_BYTES = 12 }; /* wal_receipt.h */
-    produce(1, bytes);
-    return le_get32(host()->wal->receipts.slots + AT_BYTES) > WAL_FLUSH_HEADER;
-}
-
-START_TEST(test_scheduling__only_a_slow_disk_gets_large_copies_in_receipts)
-{
-    begin(1, "");
-    change_latency(20 * SIM_MS);
-    ck_assert(receipt_has_copy_of(10000) && receipt_has_copy_of(30000));
-    change_latency(50 * SIM_US);
-    ck_assert(receipt_has_copy_of(10000) && !receipt_has_copy_of(30000));
-}
-END_TEST
 
 static bool is_flushing(void *arg)
 {
@@ -75,7 +59,7 @@ static uint64_t scheduled_bytes(void)
 }
 
 /* The flush takes 0.1 s (_i = 0), or 8 s. */
-START_TEST(test_scheduling__a_late_flush_stops_waiting_for_its_turn)
+TEST(test_scheduling__a_late_flush_stops_waiting_for_its_turn, 0, 2)
 {
     begin(8, "wal.apart.bytes=1000000\nwal.file.bytes=8388608");
     produce(8, 300000);
@@ -87,7 +71,6 @@ START_TEST(test_scheduling__a_late_flush_stops_waiting_for_its_turn)
     uint64_t batches = (scheduled_bytes() - before) / 300000;
     ck_assert(_i == 0 ? batches == 8 : batches > 0 && batches < 6);
 }
-END_TEST
 
 static bool produce_starts_a_flush(void)
 {
@@ -111,7 +94,7 @@ static uint64_t gap_after_flush_ms(uint64_t stall_ms)
     return (sim_now_ns(sim) - start) / SIM_MS;
 }
 
-START_TEST(test_scheduling__the_gap_is_short_after_a_long_flush)
+TEST(test_scheduling__the_gap_is_short_after_a_long_flush)
 {
     begin(1, "settle.bytes=4096");
     sim_disk_latency(broker.node, 100 * SIM_US, 100 * SIM_US, 100 * SIM_US);
@@ -120,11 +103,10 @@ START_TEST(test_scheduling__the_gap_is_short_after_a_long_flush)
     ck_assert_uint_ge(ms, 9);
     ck_assert_uint_lt(ms, 20);
 }
-END_TEST
 
 /* Each direct write to a segment (a run) holds a file open, so runs are
  * limited. The remaining partitions' batches go through the WAL. */
-START_TEST(test_scheduling__a_round_has_a_limited_number_of_runs)
+TEST(test_scheduling__a_round_has_a_limited_number_of_runs, 0, 2)
 {
     uint64_t runs = _i == 0 ? 95 : 32;
     begin(120, _i == 0 ? "wal.apart.bytes=8192"
@@ -133,24 +115,10 @@ START_TEST(test_scheduling__a_round_has_a_limited_number_of_runs)
     ck_assert_uint_gt(bypassed, runs * 24000);
     ck_assert_uint_lt(bypassed, runs * 32000);
 }
-END_TEST
-
-START_TEST(test_scheduling__the_bypass_frees_its_buffers_after_a_load)
-{
-    begin(64, "");
-    for (int load = 0; load < 2; load++) {
-        ck_assert_uint_gt(produce(64, 600000), 0);
-        ck_assert_ptr_nonnull(host()->wal->bypass.stage);
-        sim_run_for(sim, 10 * SIM_S);
-        ck_assert_ptr_null(host()->wal->bypass.stage);
-        ck_assert_ptr_null(host()->wal->bypass.image);
-    }
-}
-END_TEST
 
 /* The flush is delayed only if _i is 0: the WAL has a backlog, many partitions
  * are due, and none is urgent. */
-START_TEST(test_scheduling__a_flush_of_many_partitions_yields_to_the_wal)
+TEST(test_scheduling__a_flush_of_many_partitions_yields_to_the_wal, 0, 4)
 {
     int partitions = _i == 1 ? 300 : 420;
     begin(partitions, "wal.apart.bytes=1000000");
@@ -167,11 +135,49 @@ START_TEST(test_scheduling__a_flush_of_many_partitions_yields_to_the_wal)
               (_i > 0));
     ck_assert(sim_run_while_not(sim, is_flushing, NULL, 200 * SIM_MS));
 }
-END_TEST
+
+TEST(test_scheduling__the_bypass_frees_its_buffers_after_a_load)
+{
+    begin(64, "");
+    for (int load = 0; load < 2; load++) {
+        ck_assert_uint_gt(produce(64, 600000), 0);
+        ck_assert_ptr_nonnull(host()->wal->bypass.stage);
+        sim_run_for(sim, 10 * SIM_S);
+        ck_assert_ptr_null(host()->wal->bypass.stage);
+        ck_assert_ptr_null(host()->wal->bypass.image);
+    }
+}
+
+static void mount_partitions(struct sim_node *node)
+{
+    sim_disk_mount(node, "/data/partitions");
+}
+
+static void check_is_durable(void *count, const char *path, uint64_t size)
+{
+    if (strstr(path, "/partitions/t-") != NULL) {
+        ck_assert_int_eq(sim_disk_durable(broker.node, path, NULL),
+                         (int64_t)size);
+        ++*(int *)count;
+    }
+}
+
+/* syncfs works (_i = 0), is unreliable (1), or covers another file system
+ * (2). */
+TEST(test_flush__of_many_partitions_is_durable, 0, 3)
+{
+    int n_files = 0;
+    prepare_disk = _i == 1   ? sim_disk_no_fs_sync
+                   : _i == 2 ? mount_partitions
+                             : NULL;
+    begin(40, "");
+    sim_disk_list(broker.node, check_is_durable, &n_files);
+    ck_assert_int_ge(n_files, 2 * 40);
+}
 
 /* No partition is due by its size or age when the log buffer fills: with
  * records (_i = 0), or with the padding of small WAL writes (1). */
-START_TEST(test_scheduling__a_filling_log_buffer_starts_a_flush)
+TEST(test_scheduling__a_filling_log_buffer_starts_a_flush, 0, 2)
 {
     const int partitions = 300, at_once = _i == 0 ? 30 : 1;
     begin(partitions,
@@ -186,7 +192,6 @@ START_TEST(test_scheduling__a_filling_log_buffer_starts_a_flush)
     }
     first_partition = 0;
 }
-END_TEST
 
 static void flush_now(struct env *env, void *arg)
 {
@@ -196,7 +201,7 @@ static void flush_now(struct env *env, void *arg)
 }
 
 /* Each iteration of the event loop takes 50 ms, as under a heavy load. */
-START_TEST(test_scheduling__a_busy_event_loop_does_not_slow_a_flush)
+TEST(test_scheduling__a_busy_event_loop_does_not_slow_a_flush)
 {
     const int partitions = 250;
     int iterations = 0;
@@ -215,63 +220,19 @@ START_TEST(test_scheduling__a_busy_event_loop_does_not_slow_a_flush)
         ck_assert_uint_eq(g->settled, g->applied);
     }
 }
-END_TEST
 
-static void mount_partitions(struct sim_node *node)
+static bool receipt_has_copy_of(int32_t bytes)
 {
-    sim_disk_mount(node, "/data/partitions");
+    enum { AT_BYTES = 12 }; /* wal_receipt.h */
+    produce(1, bytes);
+    return le_get32(host()->wal->receipts.slots + AT_BYTES) > WAL_FLUSH_HEADER;
 }
 
-static void check_is_durable(void *count, const char *path, uint64_t size)
+TEST(test_scheduling__only_a_slow_disk_gets_large_copies_in_receipts)
 {
-    if (strstr(path, "/partitions/t-") != NULL) {
-        ck_assert_int_eq(sim_disk_durable(broker.node, path, NULL),
-                         (int64_t)size);
-        ++*(int *)count;
-    }
-}
-
-/* syncfs works (_i = 0), is unreliable (1), or covers another file system
- * (2). */
-START_TEST(test_flush__of_many_partitions_is_durable)
-{
-    int n_files = 0;
-    prepare_disk = _i == 1   ? sim_disk_no_fs_sync
-                   : _i == 2 ? mount_partitions
-                             : NULL;
-    begin(40, "");
-    sim_disk_list(broker.node, check_is_durable, &n_files);
-    ck_assert_int_ge(n_files, 2 * 40);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("write_scheduling");
-    TCase *c = tcase_create("write_scheduling");
-    tcase_set_timeout(c, 300);
-    tcase_add_checked_fixture(c, NULL, end);
-    tcase_add_test(c, test_scheduling__many_partitions_need_larger_runs);
-    tcase_add_loop_test(c, test_scheduling__the_bypass_follows_the_disk, 0, 2);
-    tcase_add_loop_test(
-        c, test_scheduling__a_late_flush_stops_waiting_for_its_turn, 0, 2);
-    tcase_add_test(c, test_scheduling__the_gap_is_short_after_a_long_flush);
-    tcase_add_loop_test(
-        c, test_scheduling__a_round_has_a_limited_number_of_runs, 0, 2);
-    tcase_add_loop_test(
-        c, test_scheduling__a_flush_of_many_partitions_yields_to_the_wal, 0, 4);
-    tcase_add_test(c,
-                   test_scheduling__the_bypass_frees_its_buffers_after_a_load);
-    tcase_add_loop_test(c, test_flush__of_many_partitions_is_durable, 0, 3);
-    tcase_add_loop_test(c, test_scheduling__a_filling_log_buffer_starts_a_flush,
-                        0, 2);
-    tcase_add_test(c, test_scheduling__a_busy_event_loop_does_not_slow_a_flush);
-    tcase_add_test(
-        c, test_scheduling__only_a_slow_disk_gets_large_copies_in_receipts);
-    suite_add_tcase(suite, c);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
+    begin(1, "");
+    change_latency(20 * SIM_MS);
+    ck_assert(receipt_has_copy_of(10000) && receipt_has_copy_of(30000));
+    change_latency(50 * SIM_US);
+    ck_assert(receipt_has_copy_of(10000) && !receipt_has_copy_of(30000));
 }

@@ -1,6 +1,5 @@
 /* What clients see of brokers whose clocks jump. Broker 0 has the wrong clock,
  * and leads partition 0 of every topic unless it is demoted. */
-#include <check.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -21,6 +20,7 @@
 #include "schema/offset_fetch.h"
 #include "schema/produce.h"
 #include "tests/sim/sim_bucket.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/unit_broker.h"
 #include "tests/unit/support/unit_client.h"
 
@@ -294,8 +294,10 @@ static void expect_kept(bool kept)
         kept);
 }
 
+TEST_CASE("wrong_clock", .timeout = 300);
+
 /* Without demotion, the broker with the wrong clock makes the decisions. */
-START_TEST(test_clock__ahead_on_one_broker_expires_nothing)
+TEST(test_clock__ahead_on_one_broker_expires_nothing, 0, 3)
 {
     begin(3, NO_DEMOTION);
     fill();
@@ -310,9 +312,8 @@ START_TEST(test_clock__ahead_on_one_broker_expires_nothing)
     expect_kept(true);
     end();
 }
-END_TEST
 
-START_TEST(test_clock__behind_on_one_broker_makes_nothing_look_old)
+TEST(test_clock__behind_on_one_broker_makes_nothing_look_old, 0, 2)
 {
     begin(_i == 0 ? 3 : 1, NO_DEMOTION);
     set_clock(0, -MONTH, 1);
@@ -324,9 +325,8 @@ START_TEST(test_clock__behind_on_one_broker_makes_nothing_look_old)
     expect_kept(true);
     end();
 }
-END_TEST
 
-START_TEST(test_clock__a_jump_of_all_clocks_expires_after_the_pause)
+TEST(test_clock__a_jump_of_all_clocks_expires_after_the_pause, 0, 3)
 {
     begin(_i == 0 ? 3 : 1, "");
     fill();
@@ -345,7 +345,6 @@ START_TEST(test_clock__a_jump_of_all_clocks_expires_after_the_pause)
     ck_assert_int_eq(first_record("late"), 0);
     end();
 }
-END_TEST
 
 /* Stops all brokers, and starts the first two after the downtime. */
 static void restart_two(uint64_t downtime_s, int wrong, int64_t offset_ms)
@@ -359,6 +358,28 @@ static void restart_two(uint64_t downtime_s, int wrong, int64_t offset_ms)
     sim_run_for(sim, 20 * SIM_S);
 }
 
+/* As after a resume from suspension, where the producer has jumped too. */
+TEST(test_clock__a_producer_is_accepted_right_after_a_jump)
+{
+    begin(3, "");
+    set_clock(0, MONTH, 0);
+    produce("t", "a", true_ms() + MONTH);
+    end();
+}
+
+TEST(test_clock__leadership_leaves_a_wrong_clock_and_returns, 0, 2)
+{
+    begin(3, "");
+    set_clock(0, _i == 0 ? MONTH : -10000, 5);
+    for (int i = 0; i < 30; i++) {
+        ck_assert(leader("t") > 0 && describe("t").controller_id > 1);
+        sim_run_for(sim, SIM_S);
+    }
+    set_clock(0, 0, 25);
+    ck_assert_int_eq(leader("t"), 0);
+    end();
+}
+
 static void create_appended(const char *name, const char *retention_ms)
 {
     create_with(name,
@@ -367,7 +388,7 @@ static void create_appended(const char *name, const char *retention_ms)
 }
 
 /* Each of the two brokers has the wrong clock in turn. */
-START_TEST(test_clock__wrong_at_a_cluster_restart_stamps_and_expires_right)
+TEST(test_clock__wrong_at_a_cluster_restart_stamps_and_expires_right, 0, 8)
 {
     static const int64_t offsets[] = {MONTH, -MONTH, 8000, -8000};
     const struct image_topic *const *deleted;
@@ -402,10 +423,9 @@ START_TEST(test_clock__wrong_at_a_cluster_restart_stamps_and_expires_right)
     ck_assert(has_offset("0"));
     end();
 }
-END_TEST
 
 /* The third broker shows that the two have stamped with an early clock. */
-START_TEST(test_clock__a_broker_that_starts_later_joins_the_pause)
+TEST(test_clock__a_broker_that_starts_later_joins_the_pause)
 {
     begin(3, NO_DEMOTION);
     restart_two(7200, 0, -3600000);
@@ -422,31 +442,6 @@ START_TEST(test_clock__a_broker_that_starts_later_joins_the_pause)
     }
     end();
 }
-END_TEST
-
-/* As after a resume from suspension, where the producer has jumped too. */
-START_TEST(test_clock__a_producer_is_accepted_right_after_a_jump)
-{
-    begin(3, "");
-    set_clock(0, MONTH, 0);
-    produce("t", "a", true_ms() + MONTH);
-    end();
-}
-END_TEST
-
-START_TEST(test_clock__leadership_leaves_a_wrong_clock_and_returns)
-{
-    begin(3, "");
-    set_clock(0, _i == 0 ? MONTH : -10000, 5);
-    for (int i = 0; i < 30; i++) {
-        ck_assert(leader("t") > 0 && describe("t").controller_id > 1);
-        sim_run_for(sim, SIM_S);
-    }
-    set_clock(0, 0, 25);
-    ck_assert_int_eq(leader("t"), 0);
-    end();
-}
-END_TEST
 
 static const struct partition *replica(int at, const char *name)
 {
@@ -480,7 +475,7 @@ static void expect_ahead(const char *name, int64_t timestamp)
 
 #define ANY_FUTURE "log.message.timestamp.after.max.ms=9223372036854775807\n"
 
-START_TEST(test_future__is_reported_where_it_holds_something_back)
+TEST(test_future__is_reported_where_it_holds_something_back, 0, 5)
 {
     static const struct {
         const char *settings[5];
@@ -509,10 +504,9 @@ START_TEST(test_future__is_reported_where_it_holds_something_back)
     }
     end();
 }
-END_TEST
 
 /* With enough objects, the one with the timestamp is inside a page. */
-START_TEST(test_future__is_reported_for_a_record_that_is_only_in_the_bucket)
+TEST(test_future__is_reported_for_a_record_that_is_only_in_the_bucket, 0, 2)
 {
     begin(1, ANY_FUTURE "tier.url=file:///tier\ntier.upload.interval.ms=1000");
     create_with("f", (const char *[]){"remote.storage.enable", "true",
@@ -531,36 +525,4 @@ START_TEST(test_future__is_reported_for_a_record_that_is_only_in_the_bucket)
     }
     expect_ahead("f", 0);
     end();
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("wrong_clock");
-    TCase *c = tcase_create("wrong_clock");
-    tcase_set_timeout(c, 300);
-    tcase_add_loop_test(c, test_clock__ahead_on_one_broker_expires_nothing, 0,
-                        3);
-    tcase_add_loop_test(
-        c, test_clock__behind_on_one_broker_makes_nothing_look_old, 0, 2);
-    tcase_add_loop_test(
-        c, test_clock__a_jump_of_all_clocks_expires_after_the_pause, 0, 3);
-    tcase_add_test(c, test_clock__a_producer_is_accepted_right_after_a_jump);
-    tcase_add_loop_test(
-        c, test_clock__leadership_leaves_a_wrong_clock_and_returns, 0, 2);
-    tcase_add_loop_test(
-        c, test_clock__wrong_at_a_cluster_restart_stamps_and_expires_right, 0,
-        8);
-    tcase_add_test(c, test_clock__a_broker_that_starts_later_joins_the_pause);
-    tcase_add_loop_test(
-        c, test_future__is_reported_where_it_holds_something_back, 0, 5);
-    tcase_add_loop_test(
-        c, test_future__is_reported_for_a_record_that_is_only_in_the_bucket, 0,
-        2);
-    suite_add_tcase(suite, c);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

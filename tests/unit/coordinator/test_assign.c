@@ -1,10 +1,9 @@
 /* The assignors give each partition to exactly one subscriber, evenly and with
  * the fewest moves. */
-#include <check.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "coordinator/consumer/assign.h"
+#include "tests/unit/support/runner/test.h"
 
 #define N_TOPICS 3
 #define MEMBERS_MAX 7
@@ -56,7 +55,9 @@ static void check_once(int n)
     }
 }
 
-START_TEST(test_uniform__is_even_and_moves_little)
+TEST_CASE("all", .setup = setup, .teardown = teardown);
+
+TEST(test_uniform__is_even_and_moves_little)
 {
     struct assign_member before[MEMBERS_MAX];
     for (int n = 1; n <= MEMBERS_MAX; n++) {
@@ -78,9 +79,8 @@ START_TEST(test_uniform__is_even_and_moves_little)
         ck_assert_int_eq(kept, n == 1 ? 0 : 16 - members[n - 1].n_shares);
     }
 }
-END_TEST
 
-START_TEST(test_uniform__keeps_to_subscriptions)
+TEST(test_uniform__keeps_to_subscriptions)
 {
     static const int last[] = {2};
     members[1].topics = last;
@@ -95,11 +95,10 @@ START_TEST(test_uniform__keeps_to_subscriptions)
     assign_uniform(&arena, topics, N_TOPICS, &members[2], 1);
     ck_assert_int_eq(members[2].n_shares, 0);
 }
-END_TEST
 
 /* A stored assignment with a negative partition number is ignored, and not
  * mistaken for a partition of another topic. */
-START_TEST(test_uniform__knows_no_partition_below_the_first)
+TEST(test_uniform__knows_no_partition_below_the_first)
 {
     static const int second[] = {1};
     const struct share odd = {.topic = topics[1].id, .partition = -1};
@@ -110,9 +109,8 @@ START_TEST(test_uniform__knows_no_partition_below_the_first)
     assign_uniform(&arena, topics, 2, members, 1);
     ck_assert_int_eq(members[0].n_shares, topics[1].n_partitions);
 }
-END_TEST
 
-START_TEST(test_range__gives_neighbours_and_the_same_of_like_topics)
+TEST(test_range__gives_neighbours_and_the_same_of_like_topics)
 {
     assign_range(&arena, topics, N_TOPICS, members, 4);
     check_once(4);
@@ -126,23 +124,4 @@ START_TEST(test_range__gives_neighbours_and_the_same_of_like_topics)
                              members[i].shares[0].partition + k);
         }
     }
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("assign");
-    TCase *tc = tcase_create("all");
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_test(tc, test_uniform__is_even_and_moves_little);
-    tcase_add_test(tc, test_uniform__keeps_to_subscriptions);
-    tcase_add_test(tc, test_uniform__knows_no_partition_below_the_first);
-    tcase_add_test(tc,
-                   test_range__gives_neighbours_and_the_same_of_like_topics);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

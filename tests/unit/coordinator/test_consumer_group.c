@@ -10,6 +10,7 @@
 #include "jepsen/support/random.h"
 #include "metadata/image/record.h"
 #include "tests/unit/support/coordinator_world.h"
+#include "tests/unit/support/runner/test.h"
 
 #define N_CLIENTS 6
 #define N_TOPICS 2
@@ -366,26 +367,7 @@ static void check_all_had(void)
     ck_assert_int_eq(total, n_partitions[0] + n_partitions[1]);
 }
 
-START_TEST(test_members__never_share_a_partition)
-{
-    struct prng rng;
-    prng_seed(&rng, (uint64_t)_i + 1);
-    begin((uint64_t)_i + 1);
-    for (int i = 0; i < STEPS; i++) {
-        step(&rng);
-    }
-    calm = true;
-    for (int i = 0; i < N_CLIENTS; i++) {
-        clients[i].silent = clients[i].forgetful = false;
-    }
-    for (int i = 0; i < 600; i++) {
-        turn(&clients[i % N_CLIENTS]);
-        run_ms(BEAT_MS / N_CLIENTS);
-    }
-    check_all_had();
-    end();
-}
-END_TEST
+TEST_CASE("all", .timeout = 120);
 
 static int n_of(const struct client *c, int t)
 {
@@ -408,7 +390,7 @@ static void settle(int n_clients)
 
 /* A pattern matches the topics that its own member may see, whichever member's
  * heartbeat computes the assignment. */
-START_TEST(test_pattern__without_what_is_hidden)
+TEST(test_pattern__without_what_is_hidden)
 {
     begin(1);
     coffee_is_hidden = true;
@@ -432,7 +414,6 @@ START_TEST(test_pattern__without_what_is_hidden)
     ck_assert_int_eq(n_of(&clients[0], 1) + n_of(&clients[1], 1), 8);
     end();
 }
-END_TEST
 
 /* ---- single requests ----------------------------------------------------- */
 static void said(struct coordinator_consumer_heartbeat *beat)
@@ -485,7 +466,21 @@ static enum kafka_error send_message(
     return beat->error;
 }
 
-START_TEST(test_group__has_a_size_limit_of_its_own)
+/* A null field keeps its previous value, even if other fields change. */
+TEST(test_instance__is_kept_when_it_is_not_told)
+{
+    begin(1);
+    struct coordinator_consumer_heartbeat b = saying("a", "i", 0);
+    ck_assert_int_eq(send_message(&b), KAFKA_NONE);
+    b = saying("a", NULL, b.out_epoch);
+    b.client_id = WIRE_STR("other");
+    ck_assert_int_eq(send_message(&b), KAFKA_NONE);
+    b = saying("b", "i", 0);
+    ck_assert_int_eq(send_message(&b), KAFKA_UNRELEASED_INSTANCE_ID);
+    end();
+}
+
+TEST(test_group__has_a_size_limit_of_its_own)
 {
     begin(1);
     w.options.group_size_max = 1;
@@ -499,7 +494,6 @@ START_TEST(test_group__has_a_size_limit_of_its_own)
     }
     end();
 }
-END_TEST
 
 static void ignore_group(void *arg, struct wire_str id, uint32_t n_members)
 {
@@ -508,7 +502,7 @@ static void ignore_group(void *arg, struct wire_str id, uint32_t n_members)
 
 /* Assigned partitions count against the work limit. Otherwise one step of a
  * scrape would read the assignments of hundreds of groups. */
-START_TEST(test_group_stats__assigned_partitions_count_as_work)
+TEST(test_group_stats__assigned_partitions_count_as_work)
 {
     static const struct group_stats_visitor visitor = {.group = ignore_group};
     struct group_stats_cursor at = {0};
@@ -521,25 +515,9 @@ START_TEST(test_group_stats__assigned_partitions_count_as_work)
     ck_assert_int_ge(100 - left, b.n_assigned);
     end();
 }
-END_TEST
-
-/* A null field keeps its previous value, even if other fields change. */
-START_TEST(test_instance__is_kept_when_it_is_not_told)
-{
-    begin(1);
-    struct coordinator_consumer_heartbeat b = saying("a", "i", 0);
-    ck_assert_int_eq(send_message(&b), KAFKA_NONE);
-    b = saying("a", NULL, b.out_epoch);
-    b.client_id = WIRE_STR("other");
-    ck_assert_int_eq(send_message(&b), KAFKA_NONE);
-    b = saying("b", "i", 0);
-    ck_assert_int_eq(send_message(&b), KAFKA_UNRELEASED_INSTANCE_ID);
-    end();
-}
-END_TEST
 
 /* A further revocation gets its own full timeout. */
-START_TEST(test_revocation__has_its_whole_time)
+TEST(test_revocation__has_its_whole_time)
 {
     struct share had[4] = {{{{0}}, 0, 0}};
     begin(1);
@@ -571,7 +549,6 @@ START_TEST(test_revocation__has_its_whole_time)
     ck_assert_int_eq(send_message(&b), KAFKA_UNKNOWN_MEMBER_ID);
     end();
 }
-END_TEST
 
 static bool count_sees(const void *arg, const struct image *of,
                        struct wire_str user, struct name_list roles,
@@ -584,7 +561,7 @@ static bool count_sees(const void *arg, const struct image *of,
 
 /* A pattern is matched once per user, regardless of the order of the
  * members. */
-START_TEST(test_pattern__is_looked_up_once_for_all_who_say_the_same)
+TEST(test_pattern__is_looked_up_once_for_all_who_say_the_same)
 {
     int n = 0;
     begin(1);
@@ -603,7 +580,6 @@ START_TEST(test_pattern__is_looked_up_once_for_all_who_say_the_same)
     }
     end();
 }
-END_TEST
 
 /* Adds a topic whose name has the maximum length. */
 static void add_long_name(uint8_t number)
@@ -625,7 +601,7 @@ static void add_long_name(uint8_t number)
 
 /* Matching the pattern would block the shard. A member that already has the
  * pattern keeps it. */
-START_TEST(test_pattern__that_costs_too_much_is_refused)
+TEST(test_pattern__that_costs_too_much_is_refused)
 {
     static char costly[12001];
     begin(1);
@@ -649,10 +625,9 @@ START_TEST(test_pattern__that_costs_too_much_is_refused)
     ck_assert_int_eq(b.n_assigned, 4 + 3 + 5);
     end();
 }
-END_TEST
 
 /* Matching all these patterns takes far more work than one heartbeat may do. */
-START_TEST(test_patterns__that_are_costly_are_matched_in_the_background)
+TEST(test_patterns__that_are_costly_are_matched_in_the_background)
 {
     enum { MEMBERS = 8, SIZE = 1600 };
     static char costly[SIZE];
@@ -689,7 +664,6 @@ START_TEST(test_patterns__that_are_costly_are_matched_in_the_background)
     ck_assert_int_gt(b.out_epoch, epoch + 1);
     end();
 }
-END_TEST
 
 static enum kafka_error commit_and_delete(const char *topic)
 {
@@ -698,7 +672,7 @@ static enum kafka_error commit_and_delete(const char *topic)
     return outcome(offset_delete("g", topic, 0));
 }
 
-START_TEST(test_offset__is_kept_while_a_pattern_means_its_topic)
+TEST(test_offset__is_kept_while_a_pattern_means_its_topic)
 {
     begin(1);
     struct coordinator_consumer_heartbeat b = saying("m", NULL, 0);
@@ -713,7 +687,6 @@ START_TEST(test_offset__is_kept_while_a_pattern_means_its_topic)
     ck_assert_int_eq(committed("g", "tea", 0), -1);
     end();
 }
-END_TEST
 
 static void call_space(struct env *env, void *arg)
 {
@@ -727,7 +700,7 @@ static void call_space(struct env *env, void *arg)
 
 /* The record for a classic group becoming empty arrives after the first KIP-848
  * member has joined, and has no effect. */
-START_TEST(test_group__is_taken_over_while_it_ends)
+TEST(test_group__is_taken_over_while_it_ends)
 {
     bool done = false;
     begin(1);
@@ -753,10 +726,9 @@ START_TEST(test_group__is_taken_over_while_it_ends)
     free(joined);
     end();
 }
-END_TEST
 
 /* Heartbeats that are queued before or after their member's removal. */
-START_TEST(test_member__is_heard_while_the_log_is_full)
+TEST(test_member__is_heard_while_the_log_is_full)
 {
     begin(1);
     struct coordinator_consumer_heartbeat b = saying("m", NULL, 0);
@@ -782,7 +754,6 @@ START_TEST(test_member__is_heard_while_the_log_is_full)
     }
     end();
 }
-END_TEST
 
 static enum kafka_error fetch_as(const char *member, int32_t epoch)
 {
@@ -803,7 +774,7 @@ static enum kafka_error fetch_as(const char *member, int32_t epoch)
 
 /* OffsetFetch accepts a just-outdated member epoch. In platformatic/kafka 267,
  * a rejection made the client skip to the log end. */
-START_TEST(test_offsets__are_told_to_who_is_behind_platformatic_267)
+TEST(test_offsets__are_told_to_who_is_behind_platformatic_267)
 {
     begin(1);
     struct coordinator_consumer_heartbeat b = saying("a", NULL, 0);
@@ -821,7 +792,6 @@ START_TEST(test_offsets__are_told_to_who_is_behind_platformatic_267)
     ck_assert_int_eq(fetch_as("c", old), KAFKA_UNKNOWN_MEMBER_ID);
     end();
 }
-END_TEST
 
 static int32_t told_to_wait(const char *group, const char *member)
 {
@@ -832,7 +802,7 @@ static int32_t told_to_wait(const char *group, const char *member)
 }
 
 /* Members learn of a new assignment only from their next heartbeat. */
-START_TEST(test_heartbeats__come_as_often_as_the_load_lets_them)
+TEST(test_heartbeats__come_as_often_as_the_load_lets_them)
 {
     struct buffer set = {0};
     begin(1);
@@ -861,11 +831,10 @@ START_TEST(test_heartbeats__come_as_often_as_the_load_lets_them)
     ck_assert_int_eq(told_to_wait("many-2", "m"), 2000);
     end();
 }
-END_TEST
 
 /* A commit with an older epoch is accepted for the partitions that the member
  * already owned in that epoch. */
-START_TEST(test_commit__with_an_older_epoch_kafka_20066)
+TEST(test_commit__with_an_older_epoch_kafka_20066)
 {
     begin(1);
     struct coordinator_consumer_heartbeat b = saying("a", NULL, 0);
@@ -890,9 +859,8 @@ START_TEST(test_commit__with_an_older_epoch_kafka_20066)
     }
     end();
 }
-END_TEST
 
-START_TEST(test_join__without_subscription_librdkafka_5488)
+TEST(test_join__without_subscription_librdkafka_5488)
 {
     begin(1);
     struct coordinator_consumer_heartbeat b = saying("a", NULL, 0);
@@ -905,9 +873,8 @@ START_TEST(test_join__without_subscription_librdkafka_5488)
     ck_assert_int_eq(send_message(&b), KAFKA_UNKNOWN_MEMBER_ID);
     end();
 }
-END_TEST
 
-START_TEST(test_heartbeat__says_what_the_commit_did_franz_go_1326)
+TEST(test_heartbeat__says_what_the_commit_did_franz_go_1326)
 {
     begin(1);
     struct coordinator_consumer_heartbeat b = saying("a", NULL, 0);
@@ -921,37 +888,23 @@ START_TEST(test_heartbeat__says_what_the_commit_did_franz_go_1326)
     ck_assert_int_eq(send_message(&b), KAFKA_UNKNOWN_MEMBER_ID);
     end();
 }
-END_TEST
 
-int main(void)
+TEST(test_members__never_share_a_partition, 0, 12)
 {
-    Suite *suite = suite_create("consumer_group");
-    TCase *tc = tcase_create("all");
-    tcase_set_timeout(tc, 120);
-    tcase_add_test(tc, test_pattern__without_what_is_hidden);
-    tcase_add_test(tc, test_instance__is_kept_when_it_is_not_told);
-    tcase_add_test(tc, test_group__has_a_size_limit_of_its_own);
-    tcase_add_test(tc, test_group_stats__assigned_partitions_count_as_work);
-    tcase_add_test(tc, test_revocation__has_its_whole_time);
-    tcase_add_test(tc,
-                   test_pattern__is_looked_up_once_for_all_who_say_the_same);
-    tcase_add_test(tc, test_pattern__that_costs_too_much_is_refused);
-    tcase_add_test(
-        tc, test_patterns__that_are_costly_are_matched_in_the_background);
-    tcase_add_test(tc, test_offset__is_kept_while_a_pattern_means_its_topic);
-    tcase_add_test(tc, test_group__is_taken_over_while_it_ends);
-    tcase_add_test(tc, test_member__is_heard_while_the_log_is_full);
-    tcase_add_test(tc,
-                   test_offsets__are_told_to_who_is_behind_platformatic_267);
-    tcase_add_test(tc, test_heartbeats__come_as_often_as_the_load_lets_them);
-    tcase_add_test(tc, test_commit__with_an_older_epoch_kafka_20066);
-    tcase_add_test(tc, test_join__without_subscription_librdkafka_5488);
-    tcase_add_test(tc, test_heartbeat__says_what_the_commit_did_franz_go_1326);
-    tcase_add_loop_test(tc, test_members__never_share_a_partition, 0, 12);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+    struct prng rng;
+    prng_seed(&rng, (uint64_t)_i + 1);
+    begin((uint64_t)_i + 1);
+    for (int i = 0; i < STEPS; i++) {
+        step(&rng);
+    }
+    calm = true;
+    for (int i = 0; i < N_CLIENTS; i++) {
+        clients[i].silent = clients[i].forgetful = false;
+    }
+    for (int i = 0; i < 600; i++) {
+        turn(&clients[i % N_CLIENTS]);
+        run_ms(BEAT_MS / N_CLIENTS);
+    }
+    check_all_had();
+    end();
 }

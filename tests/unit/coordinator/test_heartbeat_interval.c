@@ -1,10 +1,8 @@
 /* The heartbeat interval is as short as the shard's load allows, and never
  * longer than configured. */
-#include <check.h>
-#include <stdlib.h>
-
 #include "coordinator/consumer/heartbeat_interval.h"
 #include "coordinator/limits.h"
+#include "tests/unit/support/runner/test.h"
 
 #define PER_S LIMIT_BEATS_PER_SECOND
 
@@ -26,25 +24,13 @@ static const struct {
     {100 * PER_S, 60000, 60000, 60000},
 };
 
-START_TEST(test_heartbeat_interval__fits_the_load_of_a_shard)
+TEST_CASE("all");
+
+TEST(test_heartbeat_interval__fits_the_load_of_a_shard, 0,
+     sizeof table / sizeof table[0])
 {
     ck_assert_uint_eq(
         heartbeat_interval_choose(table[_i].members, table[_i].least_ms,
                                   table[_i].most_ms),
         table[_i].told_ms);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("heartbeat_interval");
-    TCase *t = tcase_create("all");
-    tcase_add_loop_test(t, test_heartbeat_interval__fits_the_load_of_a_shard, 0,
-                        (int)(sizeof table / sizeof table[0]));
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_ENV);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

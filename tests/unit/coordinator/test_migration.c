@@ -10,6 +10,7 @@
 #include "metadata/image/record.h"
 #include "schema/consumer_protocol.h"
 #include "tests/unit/support/coordinator_world.h"
+#include "tests/unit/support/runner/test.h"
 
 #define N_CLIENTS 3
 #define N_PARTITIONS 6
@@ -494,9 +495,11 @@ static bool has_newer_protocol(void)
     return state_of("g")[0] == '\0';
 }
 
+TEST_CASE("all", .timeout = 120);
+
 /* The bits of _i select cooperative clients, static membership and coordinator
  * failovers. */
-START_TEST(test_rolling_restart__there_and_back)
+TEST(test_rolling_restart__there_and_back, 0, 80)
 {
     bool changes = (_i & 4) != 0;
     struct prng rng;
@@ -531,7 +534,6 @@ START_TEST(test_rolling_restart__there_and_back)
     }
     end();
 }
-END_TEST
 
 static void call_join(struct env *env, void *arg)
 {
@@ -572,7 +574,7 @@ static enum kafka_error come(const char *id)
     return b.error;
 }
 
-START_TEST(test_policy__is_kept)
+TEST(test_policy__is_kept)
 {
     begin(1, false, true);
     all_begin(false, false);
@@ -588,11 +590,10 @@ START_TEST(test_policy__is_kept)
     ck_assert(has_newer_protocol());
     end();
 }
-END_TEST
 
 /* The write that downgrades a group may be lost in a failover. The next
  * coordinator then finds a consumer group with only classic members. */
-START_TEST(test_way_back__is_gone_by_the_next_coordinator)
+TEST(test_way_back__is_gone_by_the_next_coordinator)
 {
     begin(1, true, false);
     all_begin(false, false);
@@ -607,11 +608,10 @@ START_TEST(test_way_back__is_gone_by_the_next_coordinator)
     check_settled();
     end();
 }
-END_TEST
 
 /* A group of another protocol type, such as Kafka Connect's workers, assigns no
  * partitions and is never migrated. */
-START_TEST(test_other_type__stays_classic)
+TEST(test_other_type__stays_classic)
 {
     begin(1, true, true);
     struct ask *a = join_new("g", "", NULL, 3, "range", "topics");
@@ -623,10 +623,9 @@ START_TEST(test_other_type__stays_classic)
     free(a);
     end();
 }
-END_TEST
 
 /* Rejects an invalid subscription, or a member without a common protocol. */
-START_TEST(test_join__is_refused_as_in_a_classic_group)
+TEST(test_join__is_refused_as_in_a_classic_group)
 {
     begin(1, true, true);
     all_begin(false, false);
@@ -653,23 +652,4 @@ START_TEST(test_join__is_refused_as_in_a_classic_group)
         ck_assert_int_eq(outcome(a), cases[i].error);
     }
     end();
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("migration");
-    TCase *tc = tcase_create("all");
-    tcase_set_timeout(tc, 120);
-    tcase_add_loop_test(tc, test_rolling_restart__there_and_back, 0, 80);
-    tcase_add_test(tc, test_policy__is_kept);
-    tcase_add_test(tc, test_way_back__is_gone_by_the_next_coordinator);
-    tcase_add_test(tc, test_other_type__stays_classic);
-    tcase_add_test(tc, test_join__is_refused_as_in_a_classic_group);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -9,6 +9,7 @@
 #include "jepsen/support/random.h"
 #include "partition/partition_impl.h"
 #include "tests/unit/support/coordinator_world.h"
+#include "tests/unit/support/runner/test.h"
 
 #define KEYS 4
 #define COUNTS_MAX 20000
@@ -283,7 +284,9 @@ static void trouble(struct prng *prng, bool truncates)
     }
 }
 
-START_TEST(test_replicated__decisions_are_a_chain)
+TEST_CASE("replicated", .timeout = 120);
+
+TEST(test_replicated__decisions_are_a_chain, 0, 12)
 {
     world_begin((uint64_t)_i * 131 + 7, 0);
     struct prng *prng = sim_prng(w.sim);
@@ -313,11 +316,10 @@ START_TEST(test_replicated__decisions_are_a_chain)
     ck_assert_int_ge(n_good, STEPS / 4);
     world_end();
 }
-END_TEST
 
 /* While the log is full, writes queue up before reading the
  * state. Each then sees the result of the previous write. */
-START_TEST(test_replicated__no_room)
+TEST(test_replicated__no_room)
 {
     int n = 3 * LIMIT_TURN_WRITES;
     world_begin(3, 0);
@@ -339,7 +341,6 @@ START_TEST(test_replicated__no_room)
     }
     world_end();
 }
-END_TEST
 
 /* ---- what compaction leaves ---------------------------------------------- */
 #define RECORDS 60
@@ -465,26 +466,9 @@ static void call_compactions(struct env *env, void *arg)
     }
 }
 
-START_TEST(test_replicated__compaction_changes_nothing)
+TEST(test_replicated__compaction_changes_nothing)
 {
     world_begin(9, 0);
     sim_node_call(w.node, 0, call_compactions, sim_prng(w.sim));
     world_end();
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("replicated");
-    TCase *tc = tcase_create("replicated");
-    tcase_set_timeout(tc, 120);
-    tcase_add_loop_test(tc, test_replicated__decisions_are_a_chain, 0, 12);
-    tcase_add_test(tc, test_replicated__no_room);
-    tcase_add_test(tc, test_replicated__compaction_changes_nothing);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

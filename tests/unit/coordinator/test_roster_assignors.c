@@ -1,11 +1,9 @@
 /* The assignors of share groups and streams groups, on random groups that grow
  * and shrink. */
-#include <check.h>
-#include <stdlib.h>
-
 #include "coordinator/share/simple_assignor.h"
 #include "coordinator/streams/sticky_assignor.h"
 #include "jepsen/support/random.h"
+#include "tests/unit/support/runner/test.h"
 
 #define MOST 24 /* members, partitions or tasks */
 #define ROUNDS 500
@@ -59,7 +57,9 @@ static void check_pool(const struct simple_member *members, int n, int from,
     }
 }
 
-START_TEST(test_simple__is_balanced_and_sticky)
+TEST_CASE("all", .timeout = 120, .setup = begin, .teardown = end);
+
+TEST(test_simple__is_balanced_and_sticky)
 {
     static const int topics[] = {0, 1};
     struct simple_member members[MOST] = {0};
@@ -88,7 +88,6 @@ START_TEST(test_simple__is_balanced_and_sticky)
         }
     }
 }
-END_TEST
 
 /* Each letter of `members` is one member, and names the member's process.
  * Members beyond the end of the string have left. */
@@ -139,7 +138,7 @@ static void check_standbys(const char *members, const struct sticky_task *t,
     ck_assert_int_eq(__builtin_popcount(holding), t->after.n_standbys + 1);
 }
 
-START_TEST(test_sticky__places_every_standby_in_another_process_kafka_20899)
+TEST(test_sticky__places_every_standby_in_another_process_kafka_20899)
 {
     struct sticky_task tasks[MOST];
     new_tasks(tasks);
@@ -164,9 +163,8 @@ START_TEST(test_sticky__places_every_standby_in_another_process_kafka_20899)
         }
     }
 }
-END_TEST
 
-START_TEST(test_sticky__balances_standbys_beyond_the_quota)
+TEST(test_sticky__balances_standbys_beyond_the_quota)
 {
     struct sticky_task tasks[MOST];
     int load[MOST] = {0};
@@ -179,9 +177,8 @@ START_TEST(test_sticky__balances_standbys_beyond_the_quota)
         ck_assert(load[i] == 3 || load[i] == 4);
     }
 }
-END_TEST
 
-START_TEST(test_sticky__promotes_a_standby)
+TEST(test_sticky__promotes_a_standby)
 {
     struct sticky_task tasks[MOST];
     new_tasks(tasks);
@@ -190,9 +187,8 @@ START_TEST(test_sticky__promotes_a_standby)
     assign("abc", tasks, 1, 1);
     ck_assert_int_eq(tasks[0].after.active, 2);
 }
-END_TEST
 
-START_TEST(test_sticky__spreads_tasks_over_processes_and_subtopologies)
+TEST(test_sticky__spreads_tasks_over_processes_and_subtopologies)
 {
     struct sticky_task tasks[MOST];
     int second[2] = {0};
@@ -205,26 +201,4 @@ START_TEST(test_sticky__spreads_tasks_over_processes_and_subtopologies)
         second[i / 4] += tasks[i].after.active;
     }
     ck_assert(second[0] == 2 && second[1] == 2);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("roster_assignors");
-    TCase *tc = tcase_create("all");
-    tcase_set_timeout(tc, 120);
-    tcase_add_checked_fixture(tc, begin, end);
-    tcase_add_test(tc, test_simple__is_balanced_and_sticky);
-    tcase_add_test(
-        tc, test_sticky__places_every_standby_in_another_process_kafka_20899);
-    tcase_add_test(tc, test_sticky__balances_standbys_beyond_the_quota);
-    tcase_add_test(tc, test_sticky__promotes_a_standby);
-    tcase_add_test(tc,
-                   test_sticky__spreads_tasks_over_processes_and_subtopologies);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

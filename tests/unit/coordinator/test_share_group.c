@@ -1,6 +1,7 @@
 /* Share groups at their coordinator, with a model of the partition leaders. */
 #include "coordinator/share/share_group.h"
 #include "tests/unit/coordinator/roster_world.h"
+#include "tests/unit/support/runner/test.h"
 
 #define PARTITIONS_MAX 8
 #define NO_STATE (-2)
@@ -137,8 +138,11 @@ static enum kafka_error reset(int32_t partition, int64_t offset)
                : item.error;
 }
 
+TEST_CASE("all", .timeout = 120, .setup = begin, .teardown = roster_world_end);
+
 /* ---- tests --------------------------------------------------------------- */
-START_TEST(test_partitions__are_assigned_only_once_initialized)
+
+TEST(test_partitions__are_assigned_only_once_initialized)
 {
     struct client a = {.id = "a"};
     leaders[1].down = true;
@@ -151,9 +155,8 @@ START_TEST(test_partitions__are_assigned_only_once_initialized)
     ck_assert_uint_eq(settle(&a), 3);
     ck_assert_int_eq(leaders[1].start, SHARE_START_UNKNOWN);
 }
-END_TEST
 
-START_TEST(test_added_partitions__start_at_zero_kafka_20742)
+TEST(test_added_partitions__start_at_zero_kafka_20742)
 {
     struct client a = {.id = "a"};
     ck_assert_int_eq(reset(0, 7), KAFKA_NONE);
@@ -167,9 +170,8 @@ START_TEST(test_added_partitions__start_at_zero_kafka_20742)
     ck_assert_int_eq(leaders[1].start, SHARE_START_UNKNOWN);
     ck_assert_int_eq(leaders[2].start, 0);
 }
-END_TEST
 
-START_TEST(test_fenced_member__can_rejoin_kafka_19233)
+TEST(test_fenced_member__can_rejoin_kafka_19233)
 {
     struct client a = {.id = "a"};
     settle(&a);
@@ -178,9 +180,8 @@ START_TEST(test_fenced_member__can_rejoin_kafka_19233)
     a = (struct client){.id = "a"};
     ck_assert_uint_eq(settle(&a), 3);
 }
-END_TEST
 
-START_TEST(test_lost_response__is_repeated)
+TEST(test_lost_response__is_repeated)
 {
     struct client a = {.id = "a"}, b = {.id = "b"};
     settle(&a);
@@ -189,9 +190,8 @@ START_TEST(test_lost_response__is_repeated)
     ck_assert_int_eq(beat(&deaf), KAFKA_NONE);
     ck_assert_uint_eq(settle(&a) ^ b.partitions, 3);
 }
-END_TEST
 
-START_TEST(test_members__survive_compaction_and_then_expire)
+TEST(test_members__survive_compaction_and_then_expire)
 {
     struct client a = {.id = "a"}, b = {.id = "b"};
     settle(&b);
@@ -211,9 +211,8 @@ START_TEST(test_members__survive_compaction_and_then_expire)
     run_ms(2 * (uint64_t)w.options.offsets_retention_ms);
     ck_assert_str_eq(listed(), "share Empty");
 }
-END_TEST
 
-START_TEST(test_assignment_interval__delays_joins_but_not_unsubscribing)
+TEST(test_assignment_interval__delays_joins_but_not_unsubscribing)
 {
     struct client a = {.id = "a"}, b = {.id = "b"};
     configure_group("share.assignment.interval.ms", "15000");
@@ -226,9 +225,8 @@ START_TEST(test_assignment_interval__delays_joins_but_not_unsubscribing)
     run_ms(15000);
     ck_assert_uint_eq(settle(&b), 0);
 }
-END_TEST
 
-START_TEST(test_delayed_reset__is_fenced_before_members_read)
+TEST(test_delayed_reset__is_fenced_before_members_read)
 {
     struct client a = {.id = "a"};
     ck_assert_int_eq(reset(0, 5), KAFKA_NONE);
@@ -241,10 +239,9 @@ START_TEST(test_delayed_reset__is_fenced_before_members_read)
     ck_assert_int_eq(outcome(delete_group("g")), KAFKA_NON_EMPTY_GROUP);
     ck_assert_int_eq(leaders[0].start, 5);
 }
-END_TEST
 
 /* A repeated deletion, a reset or a new member completes the deletion. */
-START_TEST(test_interrupted_deletion__is_completed)
+TEST(test_interrupted_deletion__is_completed, 0, 3)
 {
     struct client a = {.id = "a"};
     ck_assert_int_eq(reset(1, 5), KAFKA_NONE);
@@ -267,9 +264,8 @@ START_TEST(test_interrupted_deletion__is_completed)
     ck_assert_int_eq(leaders[1].start, SHARE_START_UNKNOWN);
     ck_assert_int_eq(deliver(&leaders[1].lost), KAFKA_FENCED_STATE_EPOCH);
 }
-END_TEST
 
-START_TEST(test_member_that_joins_during_deletion__gets_new_state)
+TEST(test_member_that_joins_during_deletion__gets_new_state)
 {
     struct client a = {.id = "a"};
     ck_assert_int_eq(reset(1, 5), KAFKA_NONE);
@@ -282,9 +278,8 @@ START_TEST(test_member_that_joins_during_deletion__gets_new_state)
     ck_assert_uint_eq(settle(&a), 3);
     ck_assert_int_eq(leaders[1].start, SHARE_START_UNKNOWN);
 }
-END_TEST
 
-START_TEST(test_jobs__wait_and_fail_with_the_leadership)
+TEST(test_jobs__wait_and_fail_with_the_leadership)
 {
     enum { JOBS = 2 * LIMIT_SHARE_JOBS };
     static struct share_group_change changes[JOBS];
@@ -303,9 +298,8 @@ START_TEST(test_jobs__wait_and_fail_with_the_leadership)
                          i == 0 ? KAFKA_NONE : KAFKA_NOT_COORDINATOR);
     }
 }
-END_TEST
 
-START_TEST(test_members_and_partitions__are_bounded)
+TEST(test_members_and_partitions__are_bounded)
 {
     /* A segment must fit the record that lists all partitions. */
     w.segment_bytes = 1 << 20;
@@ -323,31 +317,4 @@ START_TEST(test_members_and_partitions__are_bounded)
     ck_assert_int_eq(a.interval, ROSTER_HEARTBEAT_MS);
     a.topic = "v";
     ck_assert_int_eq(beat(&a), KAFKA_GROUP_MAX_SIZE_REACHED);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("share_group");
-    TCase *tc = tcase_create("all");
-    tcase_set_timeout(tc, 120);
-    tcase_add_checked_fixture(tc, begin, roster_world_end);
-    tcase_add_test(tc, test_partitions__are_assigned_only_once_initialized);
-    tcase_add_test(tc, test_added_partitions__start_at_zero_kafka_20742);
-    tcase_add_test(tc, test_fenced_member__can_rejoin_kafka_19233);
-    tcase_add_test(tc, test_lost_response__is_repeated);
-    tcase_add_test(tc, test_members__survive_compaction_and_then_expire);
-    tcase_add_test(
-        tc, test_assignment_interval__delays_joins_but_not_unsubscribing);
-    tcase_add_test(tc, test_delayed_reset__is_fenced_before_members_read);
-    tcase_add_loop_test(tc, test_interrupted_deletion__is_completed, 0, 3);
-    tcase_add_test(tc, test_member_that_joins_during_deletion__gets_new_state);
-    tcase_add_test(tc, test_jobs__wait_and_fail_with_the_leadership);
-    tcase_add_test(tc, test_members_and_partitions__are_bounded);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

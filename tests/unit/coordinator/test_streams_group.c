@@ -4,6 +4,7 @@
 #include "coordinator/streams/tasks.h"
 #include "metadata/image/features.h"
 #include "tests/unit/coordinator/roster_world.h"
+#include "tests/unit/support/runner/test.h"
 
 #define WIDTH \
     4 /* tasks of each subtopology; a set of tasks has a bit for each */
@@ -179,7 +180,9 @@ static void expect_status(struct client *c, enum streams_status status)
     ck_assert_uint_eq(c->statuses, 1u << status);
 }
 
-START_TEST(test_topics__are_sized_and_awaited)
+TEST_CASE("all", .timeout = 120, .setup = begin, .teardown = roster_world_end);
+
+TEST(test_topics__are_sized_and_awaited)
 {
     static int16_t first;
     static struct streams_group_heartbeat_request_copartition_group both = {
@@ -209,9 +212,8 @@ START_TEST(test_topics__are_sized_and_awaited)
     expect_status(&a, STREAMS_WRONG_PARTITION_COUNTS);
     ck_assert_uint_eq(a.owned[TASK_ACTIVE], 0);
 }
-END_TEST
 
-START_TEST(test_topology__is_bounded_and_changes_only_without_members)
+TEST(test_topology__is_bounded_and_changes_only_without_members)
 {
     struct client a = {.id = "a"}, b = {.id = "b"};
     settle(&a, 1);
@@ -223,9 +225,8 @@ START_TEST(test_topology__is_bounded_and_changes_only_without_members)
     settle(&b, 1);
     ck_assert_int_eq(last.missing[1].n_partitions, 3);
 }
-END_TEST
 
-START_TEST(test_initial_delay__keeps_the_interval_while_sources_are_missing)
+TEST(test_initial_delay__keeps_the_interval_while_sources_are_missing)
 {
     struct client a = {.id = "a"};
     sources[0] = txt("late");
@@ -242,9 +243,8 @@ START_TEST(test_initial_delay__keeps_the_interval_while_sources_are_missing)
     settle(&a, 1);
     ck_assert_uint_eq(a.owned[TASK_ACTIVE], ALL_TASKS);
 }
-END_TEST
 
-START_TEST(test_commit__with_an_old_epoch_needs_continuous_ownership)
+TEST(test_commit__with_an_old_epoch_needs_continuous_ownership)
 {
     struct client c[] = {{.id = "a"}, {.id = "b"}};
     create_internal_topics();
@@ -266,9 +266,8 @@ START_TEST(test_commit__with_an_old_epoch_needs_continuous_ownership)
     ck_assert_int_eq(commit_task("b", old, lost, true),
                      KAFKA_UNKNOWN_MEMBER_ID);
 }
-END_TEST
 
-START_TEST(test_member_that_does_not_revoke__is_removed)
+TEST(test_member_that_does_not_revoke__is_removed)
 {
     struct client c[] = {{.id = "a", .clings = true}, {.id = "b"}};
     create_internal_topics();
@@ -283,9 +282,8 @@ START_TEST(test_member_that_does_not_revoke__is_removed)
     settle(&c[1], 1);
     ck_assert_uint_eq(c[1].owned[TASK_ACTIVE], ALL_TASKS);
 }
-END_TEST
 
-START_TEST(test_fenced_member__can_rejoin_kafka_19233)
+TEST(test_fenced_member__can_rejoin_kafka_19233)
 {
     struct client a = {.id = "a"};
     create_internal_topics();
@@ -296,11 +294,10 @@ START_TEST(test_fenced_member__can_rejoin_kafka_19233)
     settle(&a, 1);
     ck_assert_uint_eq(a.owned[TASK_ACTIVE], ALL_TASKS);
 }
-END_TEST
 
 /* The committed offset precedes the group's records in the log, and no
  * heartbeat arrives after the coordinator has loaded the group. */
-START_TEST(test_compacted_group__loads_as_stable_kafka_20254_19661)
+TEST(test_compacted_group__loads_as_stable_kafka_20254_19661)
 {
     struct client c[] = {{.id = "a"}, {.id = "b"}};
     create_internal_topics();
@@ -316,7 +313,6 @@ START_TEST(test_compacted_group__loads_as_stable_kafka_20254_19661)
     run_ms(2 * (uint64_t)w.options.offsets_retention_ms);
     ck_assert_str_eq(listed(), "");
 }
-END_TEST
 
 /* Writes records in which two members briefly own the same tasks. A coordinator
  * sees such records if compaction removes the first owner's revocation during
@@ -348,7 +344,7 @@ static void call_write(struct env *env, void *arg)
     replicated_write(coordinator_log(w.c), INDEX, arg);
 }
 
-START_TEST(test_replay__tolerates_two_owners_kafka_19862)
+TEST(test_replay__tolerates_two_owners_kafka_19862)
 {
     struct client c[] = {{.id = "a"}, {.id = "b", .clings = true}, {.id = "c"}};
     struct replicated_write write = {.decide = write_two_owners,
@@ -363,9 +359,8 @@ START_TEST(test_replay__tolerates_two_owners_kafka_19862)
     ck_assert_uint_ne(c[1].owned[TASK_ACTIVE], c[1].assigned[TASK_ACTIVE]);
     ck_assert_uint_eq(c[1].owned[TASK_ACTIVE] & c[2].owned[TASK_ACTIVE], 0);
 }
-END_TEST
 
-START_TEST(test_empty_group__converts_to_classic_and_back)
+TEST(test_empty_group__converts_to_classic_and_back)
 {
     struct client a = {.id = "a"};
     create_internal_topics();
@@ -387,9 +382,8 @@ START_TEST(test_empty_group__converts_to_classic_and_back)
     ck_assert_str_eq(listed(), "streams Stable");
     ck_assert_int_eq(committed("g", "input", 0), 1);
 }
-END_TEST
 
-START_TEST(test_shutdown__holds_until_the_group_is_empty)
+TEST(test_shutdown__holds_until_the_group_is_empty)
 {
     struct client c[] = {{.id = "a"}, {.id = "b"}};
     create_internal_topics();
@@ -401,9 +395,8 @@ START_TEST(test_shutdown__holds_until_the_group_is_empty)
     settle(c, 1);
     ck_assert_uint_eq(c[0].statuses, 0);
 }
-END_TEST
 
-START_TEST(test_endpoints__merge_threads_and_drop_departed_members)
+TEST(test_endpoints__merge_threads_and_drop_departed_members)
 {
     struct client c[] = {{.id = "a1"}, {.id = "a2"}, {.id = "b"}};
     create_internal_topics();
@@ -414,76 +407,6 @@ START_TEST(test_endpoints__merge_threads_and_drop_departed_members)
     settle(c, 1);
     ck_assert_int_eq(c[0].n_endpoints, 1);
 }
-END_TEST
-
-static void check_exclusive(const struct client *c)
-{
-    for (int i = 0; i < ROSTER_SIZE_MAX; i++) {
-        const unsigned *x = c[i].owned;
-        ck_assert_uint_eq(x[TASK_ACTIVE] & x[TASK_STANDBY], 0);
-        for (int k = 0; k < i; k++) {
-            const unsigned *y = c[k].owned;
-            unsigned both = c[i].id[0] != c[k].id[0]
-                                ? x[TASK_ACTIVE] & y[TASK_ACTIVE]
-                                : (x[TASK_ACTIVE] | x[TASK_STANDBY]) &
-                                      (y[TASK_ACTIVE] | y[TASK_STANDBY]);
-            ck_assert_msg(both == 0, "%s and %s hold %x", c[i].id, c[k].id,
-                          both);
-        }
-    }
-}
-
-static void random_step(struct prng *random, struct client *c)
-{
-    uint64_t choice = prng_below(random, 100);
-    c->clings = prng_chance(random, 1, 3);
-    struct client deaf = *c;
-    if (choice < 2) {
-        fail_over();
-    } else if (choice < 4) {
-        configure_group("streams.num.standby.replicas",
-                        choice == 2 ? "1" : "2");
-    } else if (choice < 10 && c->epoch > 0) {
-        leave(c);
-    } else if (choice < 20) {
-        /* The response is lost, so the next heartbeat reports the tasks. */
-        ck_assert_int_eq(beat(&deaf), KAFKA_NONE);
-        c->quiet = false;
-    } else {
-        ck_assert_int_eq(beat(c), KAFKA_NONE);
-        c->quiet = prng_chance(random, 1, 3);
-    }
-}
-
-START_TEST(test_random_members__never_hold_a_task_twice)
-{
-    struct client c[ROSTER_SIZE_MAX] = {{.id = "a1"}, {.id = "a2"},
-                                        {.id = "a3"}, {.id = "b1"},
-                                        {.id = "b2"}, {.id = "c1"}};
-    struct prng random;
-    unsigned active = 0, standby = 0;
-    prng_seed(&random, (uint64_t)_i);
-    create_internal_topics();
-    for (int step = 1; step <= 1000; step++) {
-        random_step(&random, &c[prng_below(&random, ROSTER_SIZE_MAX)]);
-        check_exclusive(c);
-        if (step % 400 == 0) {
-            compact_and_restart();
-        }
-    }
-    for (int i = 0; i < ROSTER_SIZE_MAX; i++) {
-        c[i].clings = c[i].quiet = false;
-    }
-    configure_group("streams.num.standby.replicas", "2");
-    settle(c, ROSTER_SIZE_MAX);
-    for (int i = 0; i < ROSTER_SIZE_MAX; i++) {
-        active += c[i].owned[TASK_ACTIVE];
-        standby += c[i].owned[TASK_STANDBY];
-    }
-    ck_assert(active == ALL_TASKS && standby == 2 * STATEFUL_TASKS);
-    ck_assert_str_eq(listed(), "streams Stable");
-}
-END_TEST
 
 /* ---- topology descriptions ----------------------------------------------- */
 static void finalize(void)
@@ -543,7 +466,7 @@ static bool has_description(void)
                        "source");
 }
 
-START_TEST(test_description__waits_for_its_feature_level)
+TEST(test_description__waits_for_its_feature_level)
 {
     struct client a = {.id = "a"};
     ck_assert(!is_asked(&a));
@@ -551,9 +474,8 @@ START_TEST(test_description__waits_for_its_feature_level)
     finalize();
     ck_assert(is_asked(&a));
 }
-END_TEST
 
-START_TEST(test_description__is_asked_of_one_member_at_a_time)
+TEST(test_description__is_asked_of_one_member_at_a_time)
 {
     struct client a = {.id = "a"}, b = {.id = "b"};
     finalize();
@@ -565,9 +487,8 @@ START_TEST(test_description__is_asked_of_one_member_at_a_time)
     run_ms(30000);
     ck_assert(!is_asked(&a));
 }
-END_TEST
 
-START_TEST(test_description__lasts_until_the_application_starts_anew)
+TEST(test_description__lasts_until_the_application_starts_anew)
 {
     struct client a = {.id = "a"}, b = {.id = "b"};
     finalize();
@@ -582,9 +503,8 @@ START_TEST(test_description__lasts_until_the_application_starts_anew)
     compact_and_restart();
     ck_assert(!is_asked(&a) && has_description());
 }
-END_TEST
 
-START_TEST(test_description__that_is_too_large_is_not_asked_for_again)
+TEST(test_description__that_is_too_large_is_not_asked_for_again)
 {
     static const char name[1024];
     struct client a = {.id = "a"};
@@ -598,39 +518,71 @@ START_TEST(test_description__that_is_too_large_is_not_asked_for_again)
     leave(&a);
     ck_assert(is_asked(&a));
 }
-END_TEST
 
-int main(void)
+static void check_exclusive(const struct client *c)
 {
-    Suite *suite = suite_create("streams_group");
-    TCase *tc = tcase_create("all");
-    tcase_set_timeout(tc, 120);
-    tcase_add_checked_fixture(tc, begin, roster_world_end);
-    tcase_add_test(tc, test_topics__are_sized_and_awaited);
-    tcase_add_test(tc,
-                   test_topology__is_bounded_and_changes_only_without_members);
-    tcase_add_test(
-        tc, test_initial_delay__keeps_the_interval_while_sources_are_missing);
-    tcase_add_test(tc,
-                   test_commit__with_an_old_epoch_needs_continuous_ownership);
-    tcase_add_test(tc, test_member_that_does_not_revoke__is_removed);
-    tcase_add_test(tc, test_fenced_member__can_rejoin_kafka_19233);
-    tcase_add_test(tc, test_compacted_group__loads_as_stable_kafka_20254_19661);
-    tcase_add_test(tc, test_replay__tolerates_two_owners_kafka_19862);
-    tcase_add_test(tc, test_empty_group__converts_to_classic_and_back);
-    tcase_add_test(tc, test_shutdown__holds_until_the_group_is_empty);
-    tcase_add_test(tc, test_endpoints__merge_threads_and_drop_departed_members);
-    tcase_add_test(tc, test_description__waits_for_its_feature_level);
-    tcase_add_test(tc, test_description__is_asked_of_one_member_at_a_time);
-    tcase_add_test(tc,
-                   test_description__lasts_until_the_application_starts_anew);
-    tcase_add_test(tc,
-                   test_description__that_is_too_large_is_not_asked_for_again);
-    tcase_add_loop_test(tc, test_random_members__never_hold_a_task_twice, 0, 8);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+    for (int i = 0; i < ROSTER_SIZE_MAX; i++) {
+        const unsigned *x = c[i].owned;
+        ck_assert_uint_eq(x[TASK_ACTIVE] & x[TASK_STANDBY], 0);
+        for (int k = 0; k < i; k++) {
+            const unsigned *y = c[k].owned;
+            unsigned both = c[i].id[0] != c[k].id[0]
+                                ? x[TASK_ACTIVE] & y[TASK_ACTIVE]
+                                : (x[TASK_ACTIVE] | x[TASK_STANDBY]) &
+                                      (y[TASK_ACTIVE] | y[TASK_STANDBY]);
+            ck_assert_msg(both == 0, "%s and %s hold %x", c[i].id, c[k].id,
+                          both);
+        }
+    }
+}
+
+static void random_step(struct prng *random, struct client *c)
+{
+    uint64_t choice = prng_below(random, 100);
+    c->clings = prng_chance(random, 1, 3);
+    struct client deaf = *c;
+    if (choice < 2) {
+        fail_over();
+    } else if (choice < 4) {
+        configure_group("streams.num.standby.replicas",
+                        choice == 2 ? "1" : "2");
+    } else if (choice < 10 && c->epoch > 0) {
+        leave(c);
+    } else if (choice < 20) {
+        /* The response is lost, so the next heartbeat reports the tasks. */
+        ck_assert_int_eq(beat(&deaf), KAFKA_NONE);
+        c->quiet = false;
+    } else {
+        ck_assert_int_eq(beat(c), KAFKA_NONE);
+        c->quiet = prng_chance(random, 1, 3);
+    }
+}
+
+TEST(test_random_members__never_hold_a_task_twice, 0, 8)
+{
+    struct client c[ROSTER_SIZE_MAX] = {{.id = "a1"}, {.id = "a2"},
+                                        {.id = "a3"}, {.id = "b1"},
+                                        {.id = "b2"}, {.id = "c1"}};
+    struct prng random;
+    unsigned active = 0, standby = 0;
+    prng_seed(&random, (uint64_t)_i);
+    create_internal_topics();
+    for (int step = 1; step <= 1000; step++) {
+        random_step(&random, &c[prng_below(&random, ROSTER_SIZE_MAX)]);
+        check_exclusive(c);
+        if (step % 400 == 0) {
+            compact_and_restart();
+        }
+    }
+    for (int i = 0; i < ROSTER_SIZE_MAX; i++) {
+        c[i].clings = c[i].quiet = false;
+    }
+    configure_group("streams.num.standby.replicas", "2");
+    settle(c, ROSTER_SIZE_MAX);
+    for (int i = 0; i < ROSTER_SIZE_MAX; i++) {
+        active += c[i].owned[TASK_ACTIVE];
+        standby += c[i].owned[TASK_STANDBY];
+    }
+    ck_assert(active == ALL_TASKS && standby == 2 * STATEFUL_TASKS);
+    ck_assert_str_eq(listed(), "streams Stable");
 }

@@ -1,9 +1,8 @@
 /* Topic patterns. Each expected result was obtained from RE2. */
-#include <check.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "coordinator/consumer/topic_pattern.h"
+#include "tests/unit/support/runner/test.h"
 
 static int match(const char *text, const char *name)
 {
@@ -191,17 +190,18 @@ static const struct {
     {"[[:alpha:][:digit:]]+", "orders-1", 0},
 };
 
-START_TEST(test_patterns__as_re2)
+TEST_CASE("all");
+
+TEST(test_patterns__as_re2, 0, sizeof cases / sizeof *cases)
 {
     int i = _i;
     ck_assert_msg(match(cases[i].text, cases[i].name) == cases[i].matches,
                   "%s on %s is not %d", cases[i].text, cases[i].name,
                   cases[i].matches);
 }
-END_TEST
 
 /* Parsing ends even if atoms are reparsed many times. */
-START_TEST(test_patterns__are_bounded)
+TEST(test_patterns__are_bounded)
 {
     char text[8192] = "";
     for (int i = 0; i < 900; i++) {
@@ -221,9 +221,8 @@ START_TEST(test_patterns__are_bounded)
     strcpy(text + 8000, "]{1000}");
     ck_assert_int_eq(match(text, "a"), -1);
 }
-END_TEST
 
-START_TEST(test_pattern__matches_utf8_or_says_that_it_cannot)
+TEST(test_pattern__matches_utf8_or_says_that_it_cannot)
 {
     static const struct {
         const char *text, *name;
@@ -249,21 +248,4 @@ START_TEST(test_pattern__matches_utf8_or_says_that_it_cannot)
                       "%s", rows[i].text);
         topic_pattern_free(p);
     }
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("topic_pattern");
-    TCase *tc = tcase_create("all");
-    tcase_add_loop_test(tc, test_patterns__as_re2, 0,
-                        (int)(sizeof cases / sizeof *cases));
-    tcase_add_test(tc, test_patterns__are_bounded);
-    tcase_add_test(tc, test_pattern__matches_utf8_or_says_that_it_cannot);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

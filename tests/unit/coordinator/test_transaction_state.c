@@ -1,10 +1,10 @@
 /* Tests every row of the table in transaction_state.h, epoch exhaustion, and
  * the records. A test that guards against another project's bug is named after
  * it. */
-#include <check.h>
 #include <stdlib.h>
 
 #include "coordinator/txn/transaction_record.h"
+#include "tests/unit/support/runner/test.h"
 
 #define NONE ((struct producer_identity){-1, -1})
 
@@ -51,7 +51,9 @@ static struct transaction_state in_phase(enum transaction_phase phase,
 #define LATER KAFKA_CONCURRENT_TRANSACTIONS
 #define REFUSED KAFKA_INVALID_TXN_STATE
 
-START_TEST(test_transaction_state__table)
+TEST_CASE("all");
+
+TEST(test_transaction_state__table)
 {
     static const struct {
         enum transaction_phase phase;
@@ -92,11 +94,10 @@ START_TEST(test_transaction_state__table)
                          KAFKA_PRODUCER_FENCED);
     }
 }
-END_TEST
 
 /* With KIP-890, each EndTxn returns the next epoch. A repeated EndTxn gets the
  * same response, and does not end the next transaction. */
-START_TEST(test_transaction_state__end_comes_again)
+TEST(test_transaction_state__end_comes_again)
 {
     struct transaction_state s = in_phase(TRANSACTION_ONGOING, true), next;
     struct producer_identity first = s.producer;
@@ -120,10 +121,9 @@ START_TEST(test_transaction_state__end_comes_again)
                      KAFKA_PRODUCER_FENCED);
     ck_assert_int_eq(next.phase, TRANSACTION_ONGOING);
 }
-END_TEST
 
 /* franz-go 967: aborting an empty transaction succeeds. */
-START_TEST(test_transaction_state__end_of_nothing_franz_go_967)
+TEST(test_transaction_state__end_of_nothing_franz_go_967)
 {
     struct transaction_state s = in_phase(TRANSACTION_EMPTY, true), next;
     ck_assert_int_eq(transaction_end(&s, s.producer, false, true, -1, 1, &next),
@@ -131,11 +131,10 @@ START_TEST(test_transaction_state__end_of_nothing_franz_go_967)
     ck_assert_int_eq(next.phase, TRANSACTION_PREPARE_ABORT);
     ck_assert_int_eq(transaction_next(&next).epoch, s.producer.epoch + 1);
 }
-END_TEST
 
 /* Ending an empty transaction waits for the previous transaction's markers.
  * Kafka's producer sends such an abort in librdkafka's test 0098. */
-START_TEST(test_transaction_state__end_of_nothing_waits_for_the_last_end)
+TEST(test_transaction_state__end_of_nothing_waits_for_the_last_end, 0, 2)
 {
     struct transaction_state s = in_phase(
         _i == 0 ? TRANSACTION_PREPARE_COMMIT : TRANSACTION_PREPARE_ABORT, true);
@@ -150,11 +149,10 @@ START_TEST(test_transaction_state__end_of_nothing_waits_for_the_last_end)
             commits == 1 ? REFUSED : KAFKA_NONE);
     }
 }
-END_TEST
 
 /* KAFKA-19367, KAFKA-18660: epochs are bumped once and never become negative,
  * and the response has the next producer id. */
-START_TEST(test_transaction_state__epochs_end_kafka_19367)
+TEST(test_transaction_state__epochs_end_kafka_19367)
 {
     for (int16_t epoch = 32764; epoch <= TRANSACTION_EPOCH_LAST; epoch++) {
         struct transaction_state s = in_phase(TRANSACTION_ONGOING, true), next;
@@ -191,11 +189,10 @@ START_TEST(test_transaction_state__epochs_end_kafka_19367)
         ck_assert_int_eq(s.producer.epoch, 0);
     }
 }
-END_TEST
 
 /* The transaction times out in the last epoch. No producer gets the markers'
  * epoch, so the producer that aborts continues with a new id. */
-START_TEST(test_transaction_state__fenced_in_the_last_epoch)
+TEST(test_transaction_state__fenced_in_the_last_epoch)
 {
     struct transaction_state s = in_phase(TRANSACTION_ONGOING, true), next;
     s.producer.epoch = TRANSACTION_EPOCH_LAST;
@@ -223,10 +220,9 @@ START_TEST(test_transaction_state__fenced_in_the_last_epoch)
                      KAFKA_NONE);
     ck_assert_int_eq(transaction_next(&next).id, 55);
 }
-END_TEST
 
 /* KIP-360: a producer reinitializes after an error, and repeats the request. */
-START_TEST(test_transaction_state__same_producer_begins_again)
+TEST(test_transaction_state__same_producer_begins_again)
 {
     struct transaction_state s = in_phase(TRANSACTION_COMPLETE_ABORT, false),
                              next;
@@ -245,11 +241,10 @@ START_TEST(test_transaction_state__same_producer_begins_again)
     s = transaction_complete(&s, 50);
     ck_assert_int_eq(transaction_begin(&s, me, 60000, -1, 60, &s), KAFKA_NONE);
 }
-END_TEST
 
 /* Two producers claim the same identity, which this transactional id never
  * had. */
-START_TEST(test_transaction_state__foreign_identity_is_no_retry)
+TEST(test_transaction_state__foreign_identity_is_no_retry)
 {
     const struct producer_identity foreign = {3, 4};
     struct transaction_state first, second;
@@ -261,9 +256,8 @@ START_TEST(test_transaction_state__foreign_identity_is_no_retry)
     ck_assert_int_eq(second.producer.id, first.producer.id);
     ck_assert_int_gt(second.producer.epoch, first.producer.epoch);
 }
-END_TEST
 
-START_TEST(test_transaction_state__time_out)
+TEST(test_transaction_state__time_out)
 {
     struct transaction_state s = in_phase(TRANSACTION_ONGOING, false);
     ck_assert(!transaction_is_expired(&s, (struct expiry_time){10 + 59999}));
@@ -273,10 +267,10 @@ START_TEST(test_transaction_state__time_out)
     ck_assert_int_eq(fenced.producer.epoch, s.producer.epoch + 1);
     ck_assert(!transaction_is_expired(&fenced, (struct expiry_time){1000000}));
 }
-END_TEST
 
 /* ---- records ------------------------------------------------------------- */
-START_TEST(test_transaction_record__there_and_back)
+
+TEST(test_transaction_record__there_and_back)
 {
     struct transaction_partition partitions[] = {
         {WIRE_STR("a"), 0}, {WIRE_STR("a"), 5}, {WIRE_STR("bc"), 1}};
@@ -323,29 +317,4 @@ START_TEST(test_transaction_record__there_and_back)
         batch_records_close(&records);
         batch_builder_free(&b);
     }
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("transaction_state");
-    TCase *tc = tcase_create("all");
-    tcase_add_test(tc, test_transaction_state__table);
-    tcase_add_test(tc, test_transaction_state__end_comes_again);
-    tcase_add_test(tc, test_transaction_state__end_of_nothing_franz_go_967);
-    tcase_add_loop_test(
-        tc, test_transaction_state__end_of_nothing_waits_for_the_last_end, 0,
-        2);
-    tcase_add_test(tc, test_transaction_state__epochs_end_kafka_19367);
-    tcase_add_test(tc, test_transaction_state__fenced_in_the_last_epoch);
-    tcase_add_test(tc, test_transaction_state__same_producer_begins_again);
-    tcase_add_test(tc, test_transaction_state__foreign_identity_is_no_retry);
-    tcase_add_test(tc, test_transaction_state__time_out);
-    tcase_add_test(tc, test_transaction_record__there_and_back);
-    suite_add_tcase(s, tc);
-    SRunner *runner = srunner_create(s);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

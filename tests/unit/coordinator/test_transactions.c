@@ -1,7 +1,6 @@
 /* The transaction coordinator on one simulated partition: markers, waiting
  * requests, timeouts and failovers. A test that guards against another
  * project's bug is named after it. */
-#include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,6 +13,7 @@
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Wunused-function"
 #include "tests/unit/support/fake_group.h"
+#include "tests/unit/support/runner/test.h"
 #pragma GCC diagnostic pop
 
 #define INDEX 3
@@ -312,8 +312,38 @@ static void call_release(struct env *env, void *arg)
     fake_release(w.host);
 }
 
+TEST_CASE("all", .timeout = 60);
+
 /* ---- tests --------------------------------------------------------------- */
-START_TEST(test_transactions__one_after_the_other)
+
+static void count_id(void *count, const struct transaction_view *v)
+{
+    (void)v;
+    ++*(int *)count;
+}
+
+static int count_ids(void)
+{
+    int count = 0;
+    ck_assert_int_eq(transactions_each(w.ts, &(int32_t){0}, count_id, &count),
+                     KAFKA_NONE);
+    return count;
+}
+
+TEST(test_transactions__a_short_expiration_time_is_checked_as_often)
+{
+    world_begin(1);
+    id_expiration_ms = 30000;
+    restart();
+    (void)begun();
+    run_ms(29000);
+    ck_assert_int_eq(count_ids(), 1);
+    run_ms(35000);
+    ck_assert_int_eq(count_ids(), 0);
+    world_end();
+}
+
+TEST(test_transactions__one_after_the_other)
 {
     world_begin(1);
     struct producer_identity me = begun();
@@ -336,40 +366,10 @@ START_TEST(test_transactions__one_after_the_other)
     ck_assert_int_eq(phase_now(), TRANSACTION_COMPLETE_ABORT);
     world_end();
 }
-END_TEST
-
-/* A restart may follow a restore from backup, so a producer may already hold
- * the next epoch. */
-START_TEST(test_transactions__epochs_after_a_restart_are_unpredictable)
-{
-    world_begin(1);
-    struct producer_identity first = begun(), me = first;
-    int n_consecutive = 0;
-    n_used_ids = 1;
-    for (int i = 0; i < 100; i++) {
-        struct producer_identity old = me;
-        restart();
-        me = begun();
-        ck_assert(me.id == old.id ? me.epoch > old.epoch : me.epoch == 0);
-        if (me.id != old.id) {
-            break;
-        }
-        n_consecutive += me.epoch == old.epoch + 1;
-        told(send_request(TRANSACTION_ADD, old, false, false),
-             KAFKA_PRODUCER_FENCED);
-        me.epoch++;
-        ck_assert_int_eq(begun().epoch, me.epoch);
-    }
-    ck_assert_int_eq(n_consecutive, 0);
-    ck_assert_int_ne(me.id, first.id);
-    n_used_ids = 0;
-    world_end();
-}
-END_TEST
 
 /* No marker is sent before the decision is committed, because the decision
  * could still change. */
-START_TEST(test_transactions__decided_before_marked)
+TEST(test_transactions__decided_before_marked)
 {
     world_begin(2);
     struct producer_identity me = begun();
@@ -385,11 +385,10 @@ START_TEST(test_transactions__decided_before_marked)
     ck_assert_int_eq(w.n_commits, 2);
     world_end();
 }
-END_TEST
 
 /* KAFKA-19999: the next coordinator writes the markers again, and retries those
  * that fail. */
-START_TEST(test_transactions__markers_survive_their_coordinator)
+TEST(test_transactions__markers_survive_their_coordinator)
 {
     world_begin(3);
     struct producer_identity me = begun();
@@ -419,11 +418,10 @@ START_TEST(test_transactions__markers_survive_their_coordinator)
     ck_assert_int_eq(w.n_aborts, 0);
     world_end();
 }
-END_TEST
 
 /* Waiting for the previous transaction's markers costs the next transaction no
  * extra fsync. */
-START_TEST(test_transactions__next_one_stands_behind_the_end)
+TEST(test_transactions__next_one_stands_behind_the_end)
 {
     world_begin(5);
     struct producer_identity me = begun();
@@ -458,11 +456,10 @@ START_TEST(test_transactions__next_one_stands_behind_the_end)
     ck_assert_int_eq(w.n_aborts, 2);
     world_end();
 }
-END_TEST
 
 /* librdkafka 3928: one InitProducerId is enough, even if the previous
  * producer's transaction must be aborted. */
-START_TEST(test_transactions__begin_waits_for_the_end_librdkafka_3928)
+TEST(test_transactions__begin_waits_for_the_end_librdkafka_3928)
 {
     world_begin(4);
     struct producer_identity old = begun(), none = {-1, -1};
@@ -486,11 +483,10 @@ START_TEST(test_transactions__begin_waits_for_the_end_librdkafka_3928)
     told(begin, KAFKA_CONCURRENT_TRANSACTIONS);
     world_end();
 }
-END_TEST
 
 /* KAFKA-9666: fencing while nothing commits uses one epoch, not one per
  * retry. */
-START_TEST(test_transactions__fence_that_is_not_durable_yet_kafka_9666)
+TEST(test_transactions__fence_that_is_not_durable_yet_kafka_9666)
 {
     struct asked *tries[10];
     const size_t n = sizeof tries / sizeof *tries;
@@ -515,11 +511,10 @@ START_TEST(test_transactions__fence_that_is_not_durable_yet_kafka_9666)
     ck_assert_int_eq(me.epoch, old.epoch + 2);
     world_end();
 }
-END_TEST
 
 /* A client that lost its connection retries before its first request commits.
  * It must not fence itself. */
-START_TEST(test_transactions__begin_is_repeated)
+TEST(test_transactions__begin_is_repeated)
 {
     world_begin(10);
     struct producer_identity old = begun(), me;
@@ -549,9 +544,8 @@ START_TEST(test_transactions__begin_is_repeated)
          KAFKA_PRODUCER_FENCED);
     world_end();
 }
-END_TEST
 
-START_TEST(test_transactions__aborted_when_time_is_up)
+TEST(test_transactions__aborted_when_time_is_up)
 {
     world_begin(5);
     struct producer_identity me = begun();
@@ -568,9 +562,8 @@ START_TEST(test_transactions__aborted_when_time_is_up)
         KAFKA_TRANSACTIONAL_ID_NOT_FOUND);
     world_end();
 }
-END_TEST
 
-START_TEST(test_transactions__commit_after_the_time_out_kafka_20785)
+TEST(test_transactions__commit_after_the_time_out_kafka_20785)
 {
     world_begin(16);
     struct producer_identity me = begun();
@@ -586,9 +579,8 @@ START_TEST(test_transactions__commit_after_the_time_out_kafka_20785)
     told(send_request(TRANSACTION_END, me, true, true), KAFKA_PRODUCER_FENCED);
     world_end();
 }
-END_TEST
 
-START_TEST(test_transactions__is_it_part_of_it)
+TEST(test_transactions__is_it_part_of_it)
 {
     world_begin(6);
     struct producer_identity me = begun();
@@ -601,7 +593,6 @@ START_TEST(test_transactions__is_it_part_of_it)
          KAFKA_INVALID_TXN_STATE);
     world_end();
 }
-END_TEST
 
 static void call_depose(struct env *env, void *arg)
 {
@@ -610,7 +601,7 @@ static void call_depose(struct env *env, void *arg)
 }
 
 /* KAFKA-7519: no in-flight state is left behind. */
-START_TEST(test_transactions__leadership_is_lost_kafka_7519)
+TEST(test_transactions__leadership_is_lost_kafka_7519)
 {
     world_begin(7);
     struct producer_identity me = begun(), none = {-1, -1};
@@ -626,7 +617,41 @@ START_TEST(test_transactions__leadership_is_lost_kafka_7519)
     write_markers(KAFKA_NONE); /* the markers complete too late */
     world_end();
 }
-END_TEST
+
+static void call_space(struct env *env, void *arg)
+{
+    (void)env, (void)arg;
+    w.host->busy = false;
+    fake_give_room(w.host);
+}
+
+/* The transaction completes once there is space, even though the log was full
+ * and many requests were waiting. */
+TEST(test_transactions__end_is_written_when_there_is_room)
+{
+    struct asked *others[LIMIT_TURN_WRITES + 1];
+    struct producer_identity none = {-1, -1};
+    world_begin(8);
+    struct producer_identity me = begun();
+    added(me, true);
+    w.hold_markers = true;
+    told(send_request(TRANSACTION_END, me, true, true), KAFKA_NONE);
+    w.host->busy = true;
+    for (size_t i = 0; i < sizeof others / sizeof *others; i++) {
+        others[i] = request_of(WIRE_STR("others"), TRANSACTION_BEGIN, none,
+                               false, false);
+        ck_assert_int_eq(others[i]->done, 0);
+    }
+    write_markers(KAFKA_NONE);
+    ck_assert_int_eq(phase_now(), TRANSACTION_PREPARE_COMMIT);
+    sim_node_call(w.node, 0, call_space, NULL);
+    run_ms(500);
+    for (size_t i = 0; i < sizeof others / sizeof *others; i++) {
+        told(others[i], KAFKA_NONE);
+    }
+    ck_assert_int_eq(phase_now(), TRANSACTION_COMPLETE_COMMIT);
+    world_end();
+}
 
 /* A direct write to the transaction state topic, as an administrator may
  * make. */
@@ -669,7 +694,7 @@ static void write_state(const struct transaction_state *state)
     ck_assert(d.done);
 }
 
-START_TEST(test_transactions__somebody_else_writes)
+TEST(test_transactions__somebody_else_writes)
 {
     world_begin(9);
     struct producer_identity me = begun();
@@ -697,11 +722,10 @@ START_TEST(test_transactions__somebody_else_writes)
     ck_assert_int_eq(phase_now(), TRANSACTION_COMPLETE_COMMIT);
     world_end();
 }
-END_TEST
 
 /* KAFKA-18660: when the epochs run out, the response has the client's next
  * producer id. */
-START_TEST(test_transactions__end_of_epochs_names_the_next_producer_kafka_18660)
+TEST(test_transactions__end_of_epochs_names_the_next_producer_kafka_18660)
 {
     world_begin(11);
     struct producer_identity me = {7, TRANSACTION_EPOCH_LAST};
@@ -722,43 +746,6 @@ START_TEST(test_transactions__end_of_epochs_names_the_next_producer_kafka_18660)
     told(send_request(TRANSACTION_END, me, true, true), KAFKA_NONE);
     world_end();
 }
-END_TEST
-
-static void call_space(struct env *env, void *arg)
-{
-    (void)env, (void)arg;
-    w.host->busy = false;
-    fake_give_room(w.host);
-}
-
-/* The transaction completes once there is space, even though the log was full
- * and many requests were waiting. */
-START_TEST(test_transactions__end_is_written_when_there_is_room)
-{
-    struct asked *others[LIMIT_TURN_WRITES + 1];
-    struct producer_identity none = {-1, -1};
-    world_begin(8);
-    struct producer_identity me = begun();
-    added(me, true);
-    w.hold_markers = true;
-    told(send_request(TRANSACTION_END, me, true, true), KAFKA_NONE);
-    w.host->busy = true;
-    for (size_t i = 0; i < sizeof others / sizeof *others; i++) {
-        others[i] = request_of(WIRE_STR("others"), TRANSACTION_BEGIN, none,
-                               false, false);
-        ck_assert_int_eq(others[i]->done, 0);
-    }
-    write_markers(KAFKA_NONE);
-    ck_assert_int_eq(phase_now(), TRANSACTION_PREPARE_COMMIT);
-    sim_node_call(w.node, 0, call_space, NULL);
-    run_ms(500);
-    for (size_t i = 0; i < sizeof others / sizeof *others; i++) {
-        told(others[i], KAFKA_NONE);
-    }
-    ck_assert_int_eq(phase_now(), TRANSACTION_COMPLETE_COMMIT);
-    world_end();
-}
-END_TEST
 
 static void call_lead(struct env *env, void *arg)
 {
@@ -775,7 +762,7 @@ static void lead_again(void)
 }
 
 /* Results of an earlier term's markers do not count in this term. */
-START_TEST(test_transactions__late_markers_count_for_nobody_kafka_16352)
+TEST(test_transactions__late_markers_count_for_nobody_kafka_16352)
 {
     world_begin(12);
     struct producer_identity me = begun();
@@ -798,7 +785,113 @@ START_TEST(test_transactions__late_markers_count_for_nobody_kafka_16352)
     ck_assert_int_eq(phase_now(), TRANSACTION_COMPLETE_ABORT);
     world_end();
 }
-END_TEST
+
+TEST(test_transactions__verified_while_it_is_added_kafka_14904)
+{
+    world_begin(13);
+    struct producer_identity me = begun();
+    w.host->hold_commit = true;
+    struct asked *add = send_request(TRANSACTION_ADD, me, false, false);
+    struct asked *verify = send_request(TRANSACTION_VERIFY, me, false, false);
+    ck_assert_int_eq(verify->done, 0);
+    sim_node_call(w.node, 0, call_release, NULL);
+    run_ms(20);
+    told(add, KAFKA_NONE);
+    told(verify, KAFKA_NONE);
+    world_end();
+}
+
+TEST(test_transactions__expires_while_leaders_move_redpanda_8566)
+{
+    world_begin(14);
+    added(begun(), false);
+    w.hold_markers = true;
+    run_ms(TIMEOUT_MS + 1000);
+    write_markers(KAFKA_NOT_LEADER_OR_FOLLOWER);
+    restart();
+    write_markers(KAFKA_NOT_LEADER_OR_FOLLOWER);
+    run_ms(300);
+    ck_assert_int_eq(phase_now(), TRANSACTION_PREPARE_ABORT);
+    write_markers(KAFKA_NONE);
+    ck_assert_int_eq(phase_now(), TRANSACTION_COMPLETE_ABORT);
+    ck_assert_int_eq(w.n_commits, 0);
+    world_end();
+}
+
+TEST(test_transactions__expires_though_begun_by_a_clock_ahead)
+{
+    world_begin(15);
+    write_state(&(struct transaction_state){
+        .phase = TRANSACTION_ONGOING,
+        .producer = {7, 0},
+        .before = {-1, -1},
+        .next_producer_id = -1,
+        .timeout_ms = TIMEOUT_MS,
+        .started_ms = env_wall_ms(w.host->env) + 86400000});
+    run_ms(TIMEOUT_MS - 1000);
+    ck_assert_int_eq(phase_now(), TRANSACTION_ONGOING);
+    run_ms(2000);
+    ck_assert_int_eq(phase_now(), TRANSACTION_COMPLETE_ABORT);
+    world_end();
+}
+
+/* ---- delayed requests of producers that keep their epoch ----------------- */
+static struct end_guard_origin connect_as(uint64_t number)
+{
+    w.by = (struct end_guard_origin){number, env_now_ms(w.host->env)};
+    run_ms(5);
+    return w.by;
+}
+
+/* Delays the EndTxn of a commit and of an abort, with and without a leader
+ * change. */
+TEST(test_transactions__delayed_end_jepsen_bufstream)
+{
+    world_begin(16);
+    struct producer_identity me = begun();
+    for (uint64_t i = 0; i < 4; i++) {
+        bool commits = i % 2 == 0;
+        struct end_guard_origin given_up = connect_as(3 * i);
+        added(me, false);
+        struct end_guard_origin retry = connect_as(3 * i + 1);
+        told(send_request(TRANSACTION_END, me, commits, false), KAFKA_NONE);
+        added(me, false);
+        if (i >= 2) {
+            lead_again();
+            retry = connect_as(3 * i + 2);
+        }
+        w.by = given_up;
+        told(send_request(TRANSACTION_END, me, commits, false),
+             KAFKA_CONCURRENT_TRANSACTIONS);
+        ck_assert_int_eq(phase_now(), TRANSACTION_ONGOING);
+        w.by = retry;
+        told(send_request(TRANSACTION_END, me, !commits, false), KAFKA_NONE);
+        ck_assert_int_eq(phase_now(), commits ? TRANSACTION_COMPLETE_ABORT
+                                              : TRANSACTION_COMPLETE_COMMIT);
+    }
+    world_end();
+}
+
+/* A client adds partitions on one connection and sends EndTxn on another. */
+TEST(test_transactions__doubted_end_is_taken_when_repeated)
+{
+    world_begin(17);
+    struct end_guard_origin adds = connect_as(1), ends = connect_as(2);
+    struct producer_identity me = begun();
+    for (int i = 0; i < 3; i++) {
+        w.by = adds;
+        added(me, false);
+        w.by = ends;
+        /* Except in an epoch's first transaction, EndTxn must be repeated. */
+        if (i > 0) {
+            told(send_request(TRANSACTION_END, me, true, false),
+                 KAFKA_CONCURRENT_TRANSACTIONS);
+        }
+        told(send_request(TRANSACTION_END, me, true, false), KAFKA_NONE);
+    }
+    ck_assert_int_eq(w.n_commits, 6);
+    world_end();
+}
 
 /* Completes all markers, but fails those for topics whose names begin with "a",
  * which come first. */
@@ -815,7 +908,7 @@ static void call_marked_but_first(struct env *env, void *arg)
 }
 
 /* on_mark checks how many markers are in flight. */
-START_TEST(test_transactions__many_markers_are_written_in_slices)
+TEST(test_transactions__many_markers_are_written_in_slices)
 {
     enum { N = 4 * MARKERS_MAX };
     static struct transaction_partition partitions[N];
@@ -848,119 +941,6 @@ START_TEST(test_transactions__many_markers_are_written_in_slices)
     ck_assert_int_eq(phase_now(), TRANSACTION_COMPLETE_COMMIT);
     world_end();
 }
-END_TEST
-
-START_TEST(test_transactions__verified_while_it_is_added_kafka_14904)
-{
-    world_begin(13);
-    struct producer_identity me = begun();
-    w.host->hold_commit = true;
-    struct asked *add = send_request(TRANSACTION_ADD, me, false, false);
-    struct asked *verify = send_request(TRANSACTION_VERIFY, me, false, false);
-    ck_assert_int_eq(verify->done, 0);
-    sim_node_call(w.node, 0, call_release, NULL);
-    run_ms(20);
-    told(add, KAFKA_NONE);
-    told(verify, KAFKA_NONE);
-    world_end();
-}
-END_TEST
-
-START_TEST(test_transactions__expires_while_leaders_move_redpanda_8566)
-{
-    world_begin(14);
-    added(begun(), false);
-    w.hold_markers = true;
-    run_ms(TIMEOUT_MS + 1000);
-    write_markers(KAFKA_NOT_LEADER_OR_FOLLOWER);
-    restart();
-    write_markers(KAFKA_NOT_LEADER_OR_FOLLOWER);
-    run_ms(300);
-    ck_assert_int_eq(phase_now(), TRANSACTION_PREPARE_ABORT);
-    write_markers(KAFKA_NONE);
-    ck_assert_int_eq(phase_now(), TRANSACTION_COMPLETE_ABORT);
-    ck_assert_int_eq(w.n_commits, 0);
-    world_end();
-}
-END_TEST
-
-START_TEST(test_transactions__expires_though_begun_by_a_clock_ahead)
-{
-    world_begin(15);
-    write_state(&(struct transaction_state){
-        .phase = TRANSACTION_ONGOING,
-        .producer = {7, 0},
-        .before = {-1, -1},
-        .next_producer_id = -1,
-        .timeout_ms = TIMEOUT_MS,
-        .started_ms = env_wall_ms(w.host->env) + 86400000});
-    run_ms(TIMEOUT_MS - 1000);
-    ck_assert_int_eq(phase_now(), TRANSACTION_ONGOING);
-    run_ms(2000);
-    ck_assert_int_eq(phase_now(), TRANSACTION_COMPLETE_ABORT);
-    world_end();
-}
-END_TEST
-
-/* ---- delayed requests of producers that keep their epoch ----------------- */
-static struct end_guard_origin connect_as(uint64_t number)
-{
-    w.by = (struct end_guard_origin){number, env_now_ms(w.host->env)};
-    run_ms(5);
-    return w.by;
-}
-
-/* Delays the EndTxn of a commit and of an abort, with and without a leader
- * change. */
-START_TEST(test_transactions__delayed_end_jepsen_bufstream)
-{
-    world_begin(16);
-    struct producer_identity me = begun();
-    for (uint64_t i = 0; i < 4; i++) {
-        bool commits = i % 2 == 0;
-        struct end_guard_origin given_up = connect_as(3 * i);
-        added(me, false);
-        struct end_guard_origin retry = connect_as(3 * i + 1);
-        told(send_request(TRANSACTION_END, me, commits, false), KAFKA_NONE);
-        added(me, false);
-        if (i >= 2) {
-            lead_again();
-            retry = connect_as(3 * i + 2);
-        }
-        w.by = given_up;
-        told(send_request(TRANSACTION_END, me, commits, false),
-             KAFKA_CONCURRENT_TRANSACTIONS);
-        ck_assert_int_eq(phase_now(), TRANSACTION_ONGOING);
-        w.by = retry;
-        told(send_request(TRANSACTION_END, me, !commits, false), KAFKA_NONE);
-        ck_assert_int_eq(phase_now(), commits ? TRANSACTION_COMPLETE_ABORT
-                                              : TRANSACTION_COMPLETE_COMMIT);
-    }
-    world_end();
-}
-END_TEST
-
-/* A client adds partitions on one connection and sends EndTxn on another. */
-START_TEST(test_transactions__doubted_end_is_taken_when_repeated)
-{
-    world_begin(17);
-    struct end_guard_origin adds = connect_as(1), ends = connect_as(2);
-    struct producer_identity me = begun();
-    for (int i = 0; i < 3; i++) {
-        w.by = adds;
-        added(me, false);
-        w.by = ends;
-        /* Except in an epoch's first transaction, EndTxn must be repeated. */
-        if (i > 0) {
-            told(send_request(TRANSACTION_END, me, true, false),
-                 KAFKA_CONCURRENT_TRANSACTIONS);
-        }
-        told(send_request(TRANSACTION_END, me, true, false), KAFKA_NONE);
-    }
-    ck_assert_int_eq(w.n_commits, 6);
-    world_end();
-}
-END_TEST
 
 /* ---- holding commits ----------------------------------------------------- */
 static void hold_done(struct commit_hold *h)
@@ -995,7 +975,7 @@ static void transact(struct producer_identity me, bool commits)
     told(send_request(TRANSACTION_END, me, commits, false), KAFKA_NONE);
 }
 
-START_TEST(test_transactions__hold_drains_old_commits_and_delays_new_ones)
+TEST(test_transactions__hold_drains_old_commits_and_delays_new_ones)
 {
     world_begin(1);
     struct producer_identity me = begun();
@@ -1021,9 +1001,8 @@ START_TEST(test_transactions__hold_drains_old_commits_and_delays_new_ones)
     ck_assert_int_eq(w.n_commits, 2);
     world_end();
 }
-END_TEST
 
-START_TEST(test_transactions__hold_that_ended_early_cannot_be_released)
+TEST(test_transactions__hold_that_ended_early_cannot_be_released, 0, 2)
 {
     world_begin(1);
     struct producer_identity me = begun();
@@ -1042,7 +1021,34 @@ START_TEST(test_transactions__hold_that_ended_early_cannot_be_released)
     hold(1, 0, KAFKA_REQUEST_TIMED_OUT);
     world_end();
 }
-END_TEST
+
+/* A restart may follow a restore from backup, so a producer may already hold
+ * the next epoch. */
+TEST(test_transactions__epochs_after_a_restart_are_unpredictable)
+{
+    world_begin(1);
+    struct producer_identity first = begun(), me = first;
+    int n_consecutive = 0;
+    n_used_ids = 1;
+    for (int i = 0; i < 100; i++) {
+        struct producer_identity old = me;
+        restart();
+        me = begun();
+        ck_assert(me.id == old.id ? me.epoch > old.epoch : me.epoch == 0);
+        if (me.id != old.id) {
+            break;
+        }
+        n_consecutive += me.epoch == old.epoch + 1;
+        told(send_request(TRANSACTION_ADD, old, false, false),
+             KAFKA_PRODUCER_FENCED);
+        me.epoch++;
+        ck_assert_int_eq(begun().epoch, me.epoch);
+    }
+    ck_assert_int_eq(n_consecutive, 0);
+    ck_assert_int_ne(me.id, first.id);
+    n_used_ids = 0;
+    world_end();
+}
 
 #define UNUSED_IDS 5000
 
@@ -1065,21 +1071,7 @@ static void call_begin_many(struct env *env, void *arg)
     }
 }
 
-static void count_id(void *count, const struct transaction_view *v)
-{
-    (void)v;
-    ++*(int *)count;
-}
-
-static int count_ids(void)
-{
-    int count = 0;
-    ck_assert_int_eq(transactions_each(w.ts, &(int32_t){0}, count_id, &count),
-                     KAFKA_NONE);
-    return count;
-}
-
-START_TEST(test_transactions__any_number_of_unused_ids_expires_in_one_check)
+TEST(test_transactions__any_number_of_unused_ids_expires_in_one_check)
 {
     struct asked *all = calloc(UNUSED_IDS, sizeof *all);
     world_begin(1);
@@ -1097,21 +1089,6 @@ START_TEST(test_transactions__any_number_of_unused_ids_expires_in_one_check)
     world_end();
     free(all);
 }
-END_TEST
-
-START_TEST(test_transactions__a_short_expiration_time_is_checked_as_often)
-{
-    world_begin(1);
-    id_expiration_ms = 30000;
-    restart();
-    (void)begun();
-    run_ms(29000);
-    ck_assert_int_eq(count_ids(), 1);
-    run_ms(35000);
-    ck_assert_int_eq(count_ids(), 0);
-    world_end();
-}
-END_TEST
 
 /* ---- wide transactions --------------------------------------------------- */
 struct additions {
@@ -1216,7 +1193,7 @@ static struct producer_identity begun_patiently(void)
 }
 
 /* The first list and the list at the end take 4 bytes per partition each. */
-START_TEST(test_transactions__simultaneous_additions_share_a_record)
+TEST(test_transactions__simultaneous_additions_share_a_record, 0, 2)
 {
     world_begin(1);
     fake_level = _i == 0 ? LEVEL_TXN_ADDITIONS - 1 : LEVEL_NEWEST;
@@ -1232,9 +1209,8 @@ START_TEST(test_transactions__simultaneous_additions_share_a_record)
     ck_assert_int_eq(add_wide(next, 1, 10), KAFKA_CONCURRENT_TRANSACTIONS);
     world_end();
 }
-END_TEST
 
-START_TEST(test_transactions__an_outdated_epoch_shares_no_result)
+TEST(test_transactions__an_outdated_epoch_shares_no_result)
 {
     static struct asked each[6];
     struct additions all = {each, 6};
@@ -1254,9 +1230,8 @@ START_TEST(test_transactions__an_outdated_epoch_shares_no_result)
     commit_wide(me, 0, 3);
     world_end();
 }
-END_TEST
 
-START_TEST(test_transactions__slow_additions_cost_linear_bytes)
+TEST(test_transactions__slow_additions_cost_linear_bytes)
 {
     world_begin(1);
     struct producer_identity me = begun_patiently();
@@ -1271,9 +1246,8 @@ START_TEST(test_transactions__slow_additions_cost_linear_bytes)
     }
     world_end();
 }
-END_TEST
 
-START_TEST(test_transactions__no_additions_if_small_or_not_finalized)
+TEST(test_transactions__no_additions_if_small_or_not_finalized, 0, 2)
 {
     int n = _i == 0 ? 50 : 300;
     world_begin(1);
@@ -1284,7 +1258,6 @@ START_TEST(test_transactions__no_additions_if_small_or_not_finalized)
     ck_assert_int_eq(w.n_additions, 0);
     world_end();
 }
-END_TEST
 
 static void call_flush(struct env *env, void *arg)
 {
@@ -1294,7 +1267,7 @@ static void call_flush(struct env *env, void *arg)
 
 /* Each transaction uses other partitions, and ends by a commit, a timeout or a
  * new producer. */
-START_TEST(test_transactions__additions_survive_compaction_and_restarts)
+TEST(test_transactions__additions_survive_compaction_and_restarts, 0, 3)
 {
     world_begin(20 + (uint64_t)_i);
     w.segment_bytes = 2500;
@@ -1333,10 +1306,9 @@ START_TEST(test_transactions__additions_survive_compaction_and_restarts)
     ck_assert_int_gt(segments_compacted(&w.p->segments).v, 50);
     world_end();
 }
-END_TEST
 
 /* Small additions must not build up a list that is too large to write. */
-START_TEST(test_transactions__the_widest_transaction_can_end)
+TEST(test_transactions__the_widest_transaction_can_end, 0, 2)
 {
     int n = 0;
     world_begin(1);
@@ -1350,68 +1322,4 @@ START_TEST(test_transactions__the_widest_transaction_can_end)
     ck_assert_int_gt(w.n_additions, 0);
     commit_wide(me, 0, n);
     world_end();
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("transactions");
-    TCase *tc = tcase_create("all");
-    tcase_set_timeout(tc, 60);
-    tcase_add_test(
-        tc, test_transactions__a_short_expiration_time_is_checked_as_often);
-    tcase_add_test(tc, test_transactions__one_after_the_other);
-    tcase_add_test(tc, test_transactions__decided_before_marked);
-    tcase_add_test(tc, test_transactions__markers_survive_their_coordinator);
-    tcase_add_test(tc, test_transactions__next_one_stands_behind_the_end);
-    tcase_add_test(tc,
-                   test_transactions__begin_waits_for_the_end_librdkafka_3928);
-    tcase_add_test(tc,
-                   test_transactions__fence_that_is_not_durable_yet_kafka_9666);
-    tcase_add_test(tc, test_transactions__begin_is_repeated);
-    tcase_add_test(tc, test_transactions__aborted_when_time_is_up);
-    tcase_add_test(tc,
-                   test_transactions__commit_after_the_time_out_kafka_20785);
-    tcase_add_test(tc, test_transactions__is_it_part_of_it);
-    tcase_add_test(tc, test_transactions__leadership_is_lost_kafka_7519);
-    tcase_add_test(tc, test_transactions__end_is_written_when_there_is_room);
-    tcase_add_test(tc, test_transactions__somebody_else_writes);
-    tcase_add_test(
-        tc,
-        test_transactions__end_of_epochs_names_the_next_producer_kafka_18660);
-    tcase_add_test(
-        tc, test_transactions__late_markers_count_for_nobody_kafka_16352);
-    tcase_add_test(tc,
-                   test_transactions__verified_while_it_is_added_kafka_14904);
-    tcase_add_test(tc,
-                   test_transactions__expires_while_leaders_move_redpanda_8566);
-    tcase_add_test(tc,
-                   test_transactions__expires_though_begun_by_a_clock_ahead);
-    tcase_add_test(tc, test_transactions__delayed_end_jepsen_bufstream);
-    tcase_add_test(tc, test_transactions__doubted_end_is_taken_when_repeated);
-    tcase_add_test(tc, test_transactions__many_markers_are_written_in_slices);
-    tcase_add_test(
-        tc, test_transactions__hold_drains_old_commits_and_delays_new_ones);
-    tcase_add_loop_test(
-        tc, test_transactions__hold_that_ended_early_cannot_be_released, 0, 2);
-    tcase_add_test(tc,
-                   test_transactions__epochs_after_a_restart_are_unpredictable);
-    tcase_add_test(
-        tc, test_transactions__any_number_of_unused_ids_expires_in_one_check);
-    tcase_add_loop_test(
-        tc, test_transactions__simultaneous_additions_share_a_record, 0, 2);
-    tcase_add_test(tc, test_transactions__an_outdated_epoch_shares_no_result);
-    tcase_add_test(tc, test_transactions__slow_additions_cost_linear_bytes);
-    tcase_add_loop_test(
-        tc, test_transactions__no_additions_if_small_or_not_finalized, 0, 2);
-    tcase_add_loop_test(
-        tc, test_transactions__additions_survive_compaction_and_restarts, 0, 3);
-    tcase_add_loop_test(tc, test_transactions__the_widest_transaction_can_end,
-                        0, 2);
-    suite_add_tcase(s, tc);
-    SRunner *runner = srunner_create(s);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

@@ -1,14 +1,13 @@
 /* The pure parts of the REST Proxy: instance states, their copies, and times.
  */
-#include <check.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <time.h>
 
 #include "http/confluent/instance.h"
 #include "http/confluent/rfc3339.h"
 #include "net/api/rest/instance_copies.h"
 #include "tests/sim/sim_env.h"
+#include "tests/unit/support/runner/test.h"
 
 static struct arena arena;
 
@@ -24,7 +23,7 @@ static struct instance assigned(void)
 
 /* Any bytes must decode safely, because the owner of an instance can write
  * anything as its state. */
-START_TEST(test_corrupt_states_are_rejected_or_consistent)
+TEST(test_corrupt_states_are_rejected_or_consistent)
 {
     struct instance instance = assigned(), read;
     struct wire_bytes good = instance_encode(&instance, &arena);
@@ -45,9 +44,8 @@ START_TEST(test_corrupt_states_are_rejected_or_consistent)
     }
     arena_free(&arena);
 }
-END_TEST
 
-START_TEST(test_a_recreated_topic_loses_its_positions)
+TEST(test_a_recreated_topic_loses_its_positions)
 {
     struct instance instance = assigned();
     struct named_partition list[] = {{.topic = WIRE_STR("a")},
@@ -59,9 +57,8 @@ START_TEST(test_a_recreated_topic_loses_its_positions)
     ck_assert_int_eq(instance.partitions[1].offset, 5);
     arena_free(&arena);
 }
-END_TEST
 
-START_TEST(test_commits_skip_only_what_a_doubtful_poll_had)
+TEST(test_commits_skip_only_what_a_doubtful_poll_had)
 {
     struct instance instance = assigned();
     struct instance_partition *p = instance.partitions;
@@ -76,9 +73,8 @@ START_TEST(test_commits_skip_only_what_a_doubtful_poll_had)
     ck_assert_int_eq(p->offset, 20);
     arena_free(&arena);
 }
-END_TEST
 
-START_TEST(test_copies_reject_stale_writes_and_expire)
+TEST(test_copies_reject_stale_writes_and_expire)
 {
     struct instance_copies *copies = instance_copies_new();
     const struct wire_str user = WIRE_STR("u");
@@ -102,7 +98,6 @@ START_TEST(test_copies_reject_stale_writes_and_expire)
                      0);
     instance_copies_free(copies);
 }
-END_TEST
 
 static void write_copies(struct env *env, void *copies)
 {
@@ -121,7 +116,7 @@ static void write_copies(struct env *env, void *copies)
     }
 }
 
-START_TEST(test_copies_are_freed_without_another_request)
+TEST(test_copies_are_freed_without_another_request)
 {
     struct instance_copies *copies = instance_copies_new();
     struct sim *sim = sim_new(1);
@@ -134,9 +129,8 @@ START_TEST(test_copies_are_freed_without_another_request)
     instance_copies_free(copies);
     sim_free(sim);
 }
-END_TEST
 
-START_TEST(test_times_agree_with_the_c_library)
+TEST(test_times_agree_with_the_c_library)
 {
     static const char *const invalid[] = {"",
                                           "2026-11-21",
@@ -158,23 +152,4 @@ START_TEST(test_times_agree_with_the_c_library)
         ck_assert_msg(!rfc3339_parse(invalid[i], &ms), "%s", invalid[i]);
     }
     arena_free(&arena);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("confluent");
-    TCase *t = tcase_create("confluent");
-    tcase_add_test(t, test_corrupt_states_are_rejected_or_consistent);
-    tcase_add_test(t, test_a_recreated_topic_loses_its_positions);
-    tcase_add_test(t, test_commits_skip_only_what_a_doubtful_poll_had);
-    tcase_add_test(t, test_copies_reject_stale_writes_and_expire);
-    tcase_add_test(t, test_copies_are_freed_without_another_request);
-    tcase_add_test(t, test_times_agree_with_the_c_library);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

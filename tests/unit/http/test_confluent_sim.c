@@ -1,6 +1,7 @@
 /* REST Proxy consumer instances on simulated brokers: faults and timeouts. */
 #include "net/api/rest/instance_copies.h"
 #include "tests/unit/http/rest_world.h"
+#include "tests/unit/support/runner/test.h"
 
 #define N_SEEDS 4
 #define N_RECORDS 90
@@ -114,7 +115,9 @@ static void run_until_save(const struct client *poll)
     }
 }
 
-START_TEST(test_faults_during_polls_skip_no_record)
+TEST_CASE("confluent_sim", .timeout = 300);
+
+TEST(test_faults_during_polls_skip_no_record, 1, 1 + N_SEEDS)
 {
     int n_failed = 0, n_delivered = 0;
     begin_with_records(_i, N_RECORDS);
@@ -141,9 +144,8 @@ START_TEST(test_faults_during_polls_skip_no_record)
     ck_assert_int_le(n_delivered, N_RECORDS + 2 * PER_POLL * N_FAULTS);
     end();
 }
-END_TEST
 
-START_TEST(test_idle_instance_rejoins_then_yields_then_expires)
+TEST(test_idle_instance_rejoins_then_yields_then_expires)
 {
     begin_with_records(_i, 2 * PER_POLL);
     ck_assert_int_eq(poll_once('a'), PER_POLL);
@@ -161,9 +163,8 @@ START_TEST(test_idle_instance_rejoins_then_yields_then_expires)
     ck_assert_int_eq(poll_once('b'), 0);
     end();
 }
-END_TEST
 
-START_TEST(test_broker_stops_while_polls_wait)
+TEST(test_broker_stops_while_polls_wait, 1, 1 + N_SEEDS)
 {
     begin_with_records(_i, 0);
     for (int name = 'a'; name <= 'b'; name++) {
@@ -180,22 +181,4 @@ START_TEST(test_broker_stops_while_polls_wait)
     sim_node_crash(brokers[0].node, SIM_KILL);
     ck_assert_int_eq(finish_poll(start_poll(1, 'a')), 0);
     end();
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("confluent_sim");
-    TCase *t = tcase_create("confluent_sim");
-    tcase_add_loop_test(t, test_faults_during_polls_skip_no_record, 1,
-                        1 + N_SEEDS);
-    tcase_add_test(t, test_idle_instance_rejoins_then_yields_then_expires);
-    tcase_add_loop_test(t, test_broker_stops_while_polls_wait, 1, 1 + N_SEEDS);
-    tcase_set_timeout(t, 300);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -2,6 +2,7 @@
 #include "schema/apis.h"
 #include "schema/incremental_alter_configs.h"
 #include "tests/unit/http/rest_world.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/unit_client.h"
 
 static struct client *admin(const char *api, const char *body)
@@ -18,7 +19,9 @@ static void check_response(struct client *c, int status, const char *text)
                   "%.900s", c->in);
 }
 
-START_TEST(test_console__admin_requests_with_a_dead_broker)
+TEST_CASE("routes", .timeout = 300);
+
+TEST(test_console__admin_requests_with_a_dead_broker, 1, 3)
 {
     begin(_i, 2, "");
     ck_assert_int_eq(status_of(produce(0, 1, 4)), 200);
@@ -31,9 +34,8 @@ START_TEST(test_console__admin_requests_with_a_dead_broker)
                    "\"name\":\"t\"");
     end();
 }
-END_TEST
 
-START_TEST(test_console__lookups_are_bounded_and_do_not_delay_a_stop)
+TEST(test_console__lookups_are_bounded_and_do_not_delay_a_stop, 1, 3)
 {
     begin(_i, 1, "console.schema.registry.url=http://registry:80\n");
     /* Without a sim_http_server, the registry never responds. */
@@ -52,7 +54,6 @@ START_TEST(test_console__lookups_are_bounded_and_do_not_delay_a_stop)
     sim_node_crash(brokers[0].node, SIM_KILL);
     end();
 }
-END_TEST
 
 #define SHORTER(topic)                                                      \
     "{\"changes\":[{\"operation\":\"alter-topic-config\",\"name\":\"" topic \
@@ -66,7 +67,7 @@ static void create_offsets_topic(void)
     (void)status_of(send_to(0, "GET /v1/groups/g/offsets HTTP/1.0\r\n\r\n"));
 }
 
-START_TEST(test_previews__report_a_silent_broker_and_do_not_block_a_change)
+TEST(test_previews__report_a_silent_broker_and_do_not_block_a_change, 1, 3)
 {
     begin(_i, 2, "");
     create_offsets_topic();
@@ -87,9 +88,8 @@ START_TEST(test_previews__report_a_silent_broker_and_do_not_block_a_change)
                      0);
     end();
 }
-END_TEST
 
-START_TEST(test_previews__end_when_their_broker_stops)
+TEST(test_previews__end_when_their_broker_stops, 1, 7)
 {
     begin(_i, 1, "");
     create_offsets_topic();
@@ -108,7 +108,6 @@ START_TEST(test_previews__end_when_their_broker_stops)
     sim_node_crash(brokers[0].node, SIM_KILL);
     end();
 }
-END_TEST
 
 /* Shortens the retention of t, after that of `n_missing` topics that do not
  * exist. Each of those has a value of `padding` bytes. */
@@ -139,7 +138,7 @@ static void check_audit(const char *text)
     check_response(admin("describe_audit", "{}"), 200, text);
 }
 
-START_TEST(test_audit_warnings__say_what_they_leave_out)
+TEST(test_audit_warnings__say_what_they_leave_out)
 {
     struct arena arena = {0};
     struct unit_client c;
@@ -157,7 +156,6 @@ START_TEST(test_audit_warnings__say_what_they_leave_out)
     end();
     arena_free(&arena);
 }
-END_TEST
 
 static bool is_previewing(void *arg)
 {
@@ -165,7 +163,7 @@ static bool is_previewing(void *arg)
     return broker_shard(brokers[0].broker, 0)->clients->n_previews > 0;
 }
 
-START_TEST(test_audit_warnings__do_not_drop_the_change_of_a_client_that_left)
+TEST(test_audit_warnings__do_not_drop_the_change_of_a_client_that_left, 1, 3)
 {
     struct arena arena = {0};
     struct unit_client c;
@@ -186,11 +184,10 @@ START_TEST(test_audit_warnings__do_not_drop_the_change_of_a_client_that_left)
     end();
     arena_free(&arena);
 }
-END_TEST
 
 #define USAGE "{\"include_clients\":true}"
 
-START_TEST(test_topic_usage__reports_a_silent_broker_and_ends_at_a_stop)
+TEST(test_topic_usage__reports_a_silent_broker_and_ends_at_a_stop, 1, 4)
 {
     begin(_i, 2, "");
     sim_run_for(sim, 5 * SIM_S);
@@ -210,36 +207,4 @@ START_TEST(test_topic_usage__reports_a_silent_broker_and_ends_at_a_stop)
     unit_broker_free(&brokers[0]);
     sim_node_crash(brokers[0].node, SIM_KILL);
     end();
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("console");
-    TCase *routes = tcase_create("routes");
-    tcase_set_timeout(routes, 300);
-    tcase_add_loop_test(routes, test_console__admin_requests_with_a_dead_broker,
-                        1, 3);
-    tcase_add_loop_test(
-        routes, test_console__lookups_are_bounded_and_do_not_delay_a_stop, 1,
-        3);
-    tcase_add_loop_test(
-        routes, test_previews__report_a_silent_broker_and_do_not_block_a_change,
-        1, 3);
-    tcase_add_loop_test(routes, test_previews__end_when_their_broker_stops, 1,
-                        7);
-    tcase_add_test(routes, test_audit_warnings__say_what_they_leave_out);
-    tcase_add_loop_test(
-        routes,
-        test_audit_warnings__do_not_drop_the_change_of_a_client_that_left, 1,
-        3);
-    tcase_add_loop_test(
-        routes, test_topic_usage__reports_a_silent_broker_and_ends_at_a_stop, 1,
-        4);
-    suite_add_tcase(s, routes);
-    SRunner *runner = srunner_create(s);
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

@@ -7,6 +7,7 @@
 #include "tests/sim/sim_http.h"
 #include "tests/unit/http/rest_world.h"
 #include "tests/unit/support/jwt_maker.h"
+#include "tests/unit/support/runner/test.h"
 
 #define ISSUER "http://127.0.0.1:1"
 
@@ -134,15 +135,18 @@ static void assert_redirect(struct client *c, const char *location)
 #define LOGGED_IN "Location: https://f/#/\r\n"
 #define UNAVAILABLE "Location: https://f/?login_error=unavailable#/\r\n"
 
+TEST_CASE("oidc_login", .timeout = 120);
+
 /* ---- tests --------------------------------------------------------------- */
-START_TEST(test_login__waits_for_the_feature_level)
+
+TEST(test_login__waits_for_the_feature_level)
 {
     start(&(struct levels){LEVEL_OLDEST, LEVEL_ACL_ROLES - 1});
     ck_assert_ptr_nonnull(strstr(begin_login(409)->in, "cluster finalize"));
     finish();
 }
 
-START_TEST(test_broker__is_ready_while_the_provider_is_down)
+TEST(test_broker__is_ready_while_the_provider_is_down)
 {
     char why[300];
     is_down = true;
@@ -156,7 +160,7 @@ START_TEST(test_broker__is_ready_while_the_provider_is_down)
     finish();
 }
 
-START_TEST(test_login__checks_the_provider_within_bounds)
+TEST(test_login__checks_the_provider_within_bounds)
 {
     start(NULL);
     is_down = true;
@@ -171,7 +175,7 @@ START_TEST(test_login__checks_the_provider_within_bounds)
     finish();
 }
 
-START_TEST(test_callback__waits_for_a_rotated_key)
+TEST(test_callback__waits_for_a_rotated_key)
 {
     start(NULL);
     jwt_key_free(&key);
@@ -185,7 +189,7 @@ START_TEST(test_callback__waits_for_a_rotated_key)
     finish();
 }
 
-START_TEST(test_callbacks__are_bounded_while_the_provider_hangs)
+TEST(test_callbacks__are_bounded_while_the_provider_hangs)
 {
     start(NULL);
     hangs_on_tokens = true;
@@ -213,7 +217,7 @@ START_TEST(test_callbacks__are_bounded_while_the_provider_hangs)
     finish();
 }
 
-START_TEST(test_callbacks__of_others_pass_a_sender_that_fails)
+TEST(test_callbacks__of_others_pass_a_sender_that_fails)
 {
     start(NULL);
     struct client *login = begin_login(200), *last = NULL;
@@ -235,7 +239,7 @@ START_TEST(test_callbacks__of_others_pass_a_sender_that_fails)
 }
 
 /* Even the holder of the key cannot act as another kind of user. */
-START_TEST(test_session__names_only_a_user_of_single_sign_on)
+TEST(test_session__names_only_a_user_of_single_sign_on)
 {
     start(NULL);
     begin_login(200); /* creates the secret */
@@ -259,24 +263,4 @@ START_TEST(test_session__names_only_a_user_of_single_sign_on)
     }
     arena_free(&call->arena);
     finish();
-}
-
-int main(void)
-{
-    Suite *s = suite_create("oidc_login");
-    TCase *tc = tcase_create("oidc_login");
-    tcase_set_timeout(tc, 120);
-    tcase_add_test(tc, test_login__waits_for_the_feature_level);
-    tcase_add_test(tc, test_broker__is_ready_while_the_provider_is_down);
-    tcase_add_test(tc, test_login__checks_the_provider_within_bounds);
-    tcase_add_test(tc, test_callback__waits_for_a_rotated_key);
-    tcase_add_test(tc, test_callbacks__are_bounded_while_the_provider_hangs);
-    tcase_add_test(tc, test_callbacks__of_others_pass_a_sender_that_fails);
-    tcase_add_test(tc, test_session__names_only_a_user_of_single_sign_on);
-    suite_add_tcase(s, tc);
-    SRunner *runner = srunner_create(s);
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

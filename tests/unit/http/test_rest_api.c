@@ -1,6 +1,7 @@
 /* The REST API on simulated brokers: faults, timeouts and memory. */
 #include "broker/memory.h"
 #include "tests/unit/http/rest_world.h"
+#include "tests/unit/support/runner/test.h"
 
 /* ---- faults -------------------------------------------------------------- */
 #define N_ROUNDS 8
@@ -67,7 +68,35 @@ static bool take_page(struct pager *r, struct client *c)
     return at_end;
 }
 
-START_TEST(test_rest__acknowledged_records_are_read_once_despite_faults)
+TEST_CASE("faults", .timeout = 300);
+
+TEST(test_rest__request_waits_for_the_news_of_a_topic)
+{
+    begin(_i, 1, "");
+    struct client *records =
+        send_to(0, "GET /v1/topics/new/records HTTP/1.0\r\n\r\n");
+    struct client *configs =
+        send_to(0, "GET /v1/topics/new/configs HTTP/1.0\r\n\r\n");
+    sim_run_for(sim, 100 * SIM_MS);
+    unit_broker_create(sim, &brokers[1], "new", 1);
+    ck_assert_int_eq(status_of(records), 200);
+    ck_assert_int_eq(status_of(configs), 200);
+    end();
+}
+
+TEST(test_rest__isolated_broker_ends_its_streams)
+{
+    begin(_i, 1, "");
+    struct client *stream = send_to(0, FOLLOW "\r\n");
+    ck_assert(status_of(stream) == 200 && !stream->ended);
+    sim_net_cut_both(sim, brokers[0].node, brokers[1].node);
+    sim_net_cut_both(sim, brokers[0].node, brokers[2].node);
+    ck_assert(sim_run_while_not(sim, has_ended, stream, 30 * SIM_S));
+    ck_assert_ptr_nonnull(strstr(stream->in, "event: error"));
+    end();
+}
+
+TEST(test_rest__acknowledged_records_are_read_once_despite_faults, 1, 9)
 {
     struct client *sent[N_RECORDS];
     struct pager reader = {.cursor = ""};
@@ -99,11 +128,10 @@ START_TEST(test_rest__acknowledged_records_are_read_once_despite_faults)
     ck_assert_int_gt(n_acknowledged, N_RECORDS / 2);
     end();
 }
-END_TEST
 
 /* The broker must not reuse its producer after an unknown outcome, or the next
  * record would look like a retry. */
-START_TEST(test_rest__record_after_an_unknown_outcome_is_written)
+TEST(test_rest__record_after_an_unknown_outcome_is_written)
 {
     static const char body[] = "{\"records\":[{\"partition\":0,\"value\":\"";
     struct pager reader = {.cursor = ""};
@@ -126,24 +154,29 @@ START_TEST(test_rest__record_after_an_unknown_outcome_is_written)
     ck_assert_int_eq(reader.seen[2], 1);
     end();
 }
-END_TEST
 
-START_TEST(test_rest__request_waits_for_the_news_of_a_topic)
+TEST(test_rest__broker_stops_with_calls_in_flight, 1, 7)
 {
-    begin(_i, 1, "");
-    struct client *records =
-        send_to(0, "GET /v1/topics/new/records HTTP/1.0\r\n\r\n");
-    struct client *configs =
-        send_to(0, "GET /v1/topics/new/configs HTTP/1.0\r\n\r\n");
-    sim_run_for(sim, 100 * SIM_MS);
-    unit_broker_create(sim, &brokers[1], "new", 1);
-    ck_assert_int_eq(status_of(records), 200);
-    ck_assert_int_eq(status_of(configs), 200);
+    begin(_i, 2, "");
+    send_to(0, FOLLOW "\r\n");
+    send_to(0, "GET " RECORDS "?wait_ms=30000 HTTP/1.0\r\n\r\n");
+    send_to(0, "GET /v1/groups/g/offsets HTTP/1.0\r\n\r\n");
+    send_to(0, POST "Content-Length: 9\r\n\r\n{");
+    for (int i = 0; i < 40 && !brokers[0].stopped; i++) {
+        produce(0, i, i % 4 == 0 ? 100000 : 4);
+        sim_run_for(sim, (uint64_t)below(3000) * SIM_MS / 1000);
+        if (i == 10) {
+            unit_broker_stop(&brokers[0]);
+        }
+    }
+    ck_assert(sim_run_while_not(sim, unit_broker_is_stopped, &brokers[0],
+                                15 * SIM_S));
+    unit_broker_free(&brokers[0]);
+    sim_node_crash(brokers[0].node, SIM_KILL);
     end();
 }
-END_TEST
 
-START_TEST(test_rest__lagging_broker_never_denies_a_new_topic)
+TEST(test_rest__lagging_broker_never_denies_a_new_topic)
 {
     static const char *const requests[] = {
         "GET /v1/topics/new", "GET /v1/topics/new/records",
@@ -172,9 +205,8 @@ START_TEST(test_rest__lagging_broker_never_denies_a_new_topic)
         status_of(send_to(0, "GET /v1/topics/absent HTTP/1.0\r\n\r\n")), 404);
     end();
 }
-END_TEST
 
-START_TEST(test_rest__broker_stops_while_calls_wait_for_the_controller)
+TEST(test_rest__broker_stops_while_calls_wait_for_the_controller)
 {
     begin(_i, 2, "");
     sim_net_cut_both(sim, brokers[0].node, brokers[1].node);
@@ -193,61 +225,12 @@ START_TEST(test_rest__broker_stops_while_calls_wait_for_the_controller)
     sim_node_crash(brokers[0].node, SIM_KILL);
     end();
 }
-END_TEST
 
-START_TEST(test_rest__isolated_broker_ends_its_streams)
-{
-    begin(_i, 1, "");
-    struct client *stream = send_to(0, FOLLOW "\r\n");
-    ck_assert(status_of(stream) == 200 && !stream->ended);
-    sim_net_cut_both(sim, brokers[0].node, brokers[1].node);
-    sim_net_cut_both(sim, brokers[0].node, brokers[2].node);
-    ck_assert(sim_run_while_not(sim, has_ended, stream, 30 * SIM_S));
-    ck_assert_ptr_nonnull(strstr(stream->in, "event: error"));
-    end();
-}
-END_TEST
-
-START_TEST(test_rest__broker_stops_with_calls_in_flight)
-{
-    begin(_i, 2, "");
-    send_to(0, FOLLOW "\r\n");
-    send_to(0, "GET " RECORDS "?wait_ms=30000 HTTP/1.0\r\n\r\n");
-    send_to(0, "GET /v1/groups/g/offsets HTTP/1.0\r\n\r\n");
-    send_to(0, POST "Content-Length: 9\r\n\r\n{");
-    for (int i = 0; i < 40 && !brokers[0].stopped; i++) {
-        produce(0, i, i % 4 == 0 ? 100000 : 4);
-        sim_run_for(sim, (uint64_t)below(3000) * SIM_MS / 1000);
-        if (i == 10) {
-            unit_broker_stop(&brokers[0]);
-        }
-    }
-    ck_assert(sim_run_while_not(sim, unit_broker_is_stopped, &brokers[0],
-                                15 * SIM_S));
-    unit_broker_free(&brokers[0]);
-    sim_node_crash(brokers[0].node, SIM_KILL);
-    end();
-}
-END_TEST
+TEST_CASE("limits", .timeout = 300);
 
 /* ---- limits -------------------------------------------------------------- */
-/* Long and short requests alternate, so in turns one shard would get all the
- * long ones. */
-START_TEST(test_rest__connection_limit_is_the_brokers)
-{
-    begin(1, 2, "http.max.connections=4\n");
-    for (int i = 0; i < 3; i++) {
-        struct client *stream = send_to(0, FOLLOW "\r\n");
-        sim_run_for(sim, SIM_S);
-        ck_assert_ptr_nonnull(strstr(stream->in, " 200 "));
-        ck_assert_int_eq(status_of(produce(0, i, 4)), 200);
-        sim_run_for(sim, 3 * SIM_S);
-    }
-    end();
-}
-END_TEST
 
-START_TEST(test_rest__slow_senders_time_out_and_free_their_connections)
+TEST(test_rest__slow_senders_time_out_and_free_their_connections)
 {
     begin(_i, 1, "http.max.connections=3\n");
     struct client *head = send_to(0, POST);
@@ -267,9 +250,8 @@ START_TEST(test_rest__slow_senders_time_out_and_free_their_connections)
     ck_assert_ptr_nonnull(strstr(idle->in, "\"4711\""));
     end();
 }
-END_TEST
 
-START_TEST(test_rest__slow_reader_holds_one_page_and_stalled_one_is_closed)
+TEST(test_rest__slow_reader_holds_one_page_and_stalled_one_is_closed)
 {
     begin(_i, 1, "");
     for (int i = 0; i < 16; i++) {
@@ -293,9 +275,8 @@ START_TEST(test_rest__slow_reader_holds_one_page_and_stalled_one_is_closed)
     ck_assert_uint_eq(slow->n_in / 500000, 16);
     end();
 }
-END_TEST
 
-START_TEST(test_rest__memory_of_bodies_and_pages_is_bounded)
+TEST(test_rest__memory_of_bodies_and_pages_is_bounded)
 {
     begin(_i, 1, "");
     ck_assert_int_eq(status_of(produce(0, 0, 1000000)), 200);
@@ -322,33 +303,8 @@ START_TEST(test_rest__memory_of_bodies_and_pages_is_bounded)
                      200);
     end();
 }
-END_TEST
 
-/* All fetches complete, still compressed and small, before the first page is
- * decompressed. */
-START_TEST(test_rest__memory_of_decompressed_pages_is_bounded)
-{
-    const int size = 4000000;
-    begin(_i, 1, "");
-    for (int i = 0; i < 60; i++) {
-        send_to(0, FOLLOW "\r\n")->allowance = 0;
-    }
-    sim_run_for(sim, SIM_S);
-    send_to(0,
-            "POST " RECORDS
-            "?compression=zstd HTTP/1.0\r\nContent-Type: "
-            "application/json\r\nContent-Length: "
-            "%d\r\n\r\n{\"records\":[{\"value\":\"%*s\"}]}",
-            size + 26, size, "");
-    sim_run_for(sim, 5 * SIM_S);
-    size_t unsent = http_server_unsent(first_shard()->server);
-    ck_assert_uint_ge(unsent, LIMIT_REST_MEMORY);
-    ck_assert_uint_le(unsent, LIMIT_REST_MEMORY + 2 * (size_t)size);
-    end();
-}
-END_TEST
-
-START_TEST(test_rest__stream_ends_with_its_session)
+TEST(test_rest__stream_ends_with_its_session)
 {
     begin(_i, 1,
           "listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT\nsasl."
@@ -372,10 +328,32 @@ START_TEST(test_rest__stream_ends_with_its_session)
         401);
     end();
 }
-END_TEST
+
+/* All fetches complete, still compressed and small, before the first page is
+ * decompressed. */
+TEST(test_rest__memory_of_decompressed_pages_is_bounded)
+{
+    const int size = 4000000;
+    begin(_i, 1, "");
+    for (int i = 0; i < 60; i++) {
+        send_to(0, FOLLOW "\r\n")->allowance = 0;
+    }
+    sim_run_for(sim, SIM_S);
+    send_to(0,
+            "POST " RECORDS
+            "?compression=zstd HTTP/1.0\r\nContent-Type: "
+            "application/json\r\nContent-Length: "
+            "%d\r\n\r\n{\"records\":[{\"value\":\"%*s\"}]}",
+            size + 26, size, "");
+    sim_run_for(sim, 5 * SIM_S);
+    size_t unsent = http_server_unsent(first_shard()->server);
+    ck_assert_uint_ge(unsent, LIMIT_REST_MEMORY);
+    ck_assert_uint_le(unsent, LIMIT_REST_MEMORY + 2 * (size_t)size);
+    end();
+}
 
 /* Together the bodies are three times the limit. */
-START_TEST(test_rest__large_bodies_wait_for_memory)
+TEST(test_rest__large_bodies_wait_for_memory)
 {
     struct client *crowd[12];
     begin(1, 1,
@@ -388,9 +366,23 @@ START_TEST(test_rest__large_bodies_wait_for_memory)
     }
     end();
 }
-END_TEST
 
-START_TEST(test_rest__memory_limits_follow_the_configuration)
+/* Long and short requests alternate, so in turns one shard would get all the
+ * long ones. */
+TEST(test_rest__connection_limit_is_the_brokers)
+{
+    begin(1, 2, "http.max.connections=4\n");
+    for (int i = 0; i < 3; i++) {
+        struct client *stream = send_to(0, FOLLOW "\r\n");
+        sim_run_for(sim, SIM_S);
+        ck_assert_ptr_nonnull(strstr(stream->in, " 200 "));
+        ck_assert_int_eq(status_of(produce(0, i, 4)), 200);
+        sim_run_for(sim, 3 * SIM_S);
+    }
+    end();
+}
+
+TEST(test_rest__memory_limits_follow_the_configuration)
 {
     begin(_i, 1, "request.memory.bytes=16777216\n");
     /* Each body lacks its last byte, so its request stays incomplete. */
@@ -412,9 +404,8 @@ START_TEST(test_rest__memory_limits_follow_the_configuration)
                       2 * 404 + 32); /* as docs/sizing.md says */
     broker_config_free(c);
 }
-END_TEST
 
-START_TEST(test_rest__large_listing_is_rejected_while_memory_is_short)
+TEST(test_rest__large_listing_is_rejected_while_memory_is_short)
 {
     static const char list[] = "GET /v1/topics HTTP/1.0\r\n\r\n";
     begin(_i, 1, "request.memory.bytes=16777216\n");
@@ -428,7 +419,6 @@ START_TEST(test_rest__large_listing_is_rejected_while_memory_is_short)
     ck_assert_int_eq(status_of(send_to(0, "%s", list)), 503);
     end();
 }
-END_TEST
 
 static void send_empty_record(struct env *env, void *arg)
 {
@@ -439,7 +429,7 @@ static void send_empty_record(struct env *env, void *arg)
                      &(struct iovec){chunk, strlen(chunk)}, 1);
 }
 
-START_TEST(test_rest__stream_does_not_time_out_while_its_records_are_written)
+TEST(test_rest__stream_does_not_time_out_while_its_records_are_written)
 {
     char cluster[UUID_TEXT_SIZE];
     begin(_i, 1, "");
@@ -458,48 +448,4 @@ START_TEST(test_rest__stream_does_not_time_out_while_its_records_are_written)
     ck_assert_int_eq(status_of(c), 200);
     ck_assert_ptr_nonnull(strstr(c->in, "\"error_code\":200"));
     end();
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("rest");
-    TCase *faults = tcase_create("faults"), *limits = tcase_create("limits");
-    tcase_set_timeout(faults, 300);
-    tcase_set_timeout(limits, 300);
-    tcase_add_test(faults, test_rest__request_waits_for_the_news_of_a_topic);
-    tcase_add_test(faults, test_rest__isolated_broker_ends_its_streams);
-    tcase_add_loop_test(
-        faults, test_rest__acknowledged_records_are_read_once_despite_faults, 1,
-        9);
-    tcase_add_test(faults,
-                   test_rest__record_after_an_unknown_outcome_is_written);
-    tcase_add_loop_test(faults, test_rest__broker_stops_with_calls_in_flight, 1,
-                        7);
-    tcase_add_test(limits,
-                   test_rest__slow_senders_time_out_and_free_their_connections);
-    tcase_add_test(
-        limits,
-        test_rest__slow_reader_holds_one_page_and_stalled_one_is_closed);
-    tcase_add_test(limits, test_rest__memory_of_bodies_and_pages_is_bounded);
-    tcase_add_test(limits, test_rest__stream_ends_with_its_session);
-    tcase_add_test(limits, test_rest__memory_of_decompressed_pages_is_bounded);
-    tcase_add_test(faults, test_rest__lagging_broker_never_denies_a_new_topic);
-    tcase_add_test(faults,
-                   test_rest__broker_stops_while_calls_wait_for_the_controller);
-    tcase_add_test(limits, test_rest__large_bodies_wait_for_memory);
-    tcase_add_test(limits, test_rest__connection_limit_is_the_brokers);
-    tcase_add_test(limits, test_rest__memory_limits_follow_the_configuration);
-    tcase_add_test(limits,
-                   test_rest__large_listing_is_rejected_while_memory_is_short);
-    tcase_add_test(
-        limits,
-        test_rest__stream_does_not_time_out_while_its_records_are_written);
-    suite_add_tcase(s, faults);
-    suite_add_tcase(s, limits);
-    SRunner *runner = srunner_create(s);
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

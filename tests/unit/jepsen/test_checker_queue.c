@@ -1,9 +1,9 @@
 /* The queue checker accepts correct histories, and names the anomaly of each
  * wrong one. The delivery count limit is 2. */
-#include <check.h>
 #include <string.h>
 
 #include "jepsen/checker_queue.h"
+#include "tests/unit/support/runner/test.h"
 
 #define VALID QUEUE_ANOMALIES
 /* Two records, fetched at time 10 for the first time, in term 1. */
@@ -61,7 +61,9 @@ static struct queue_verdict judge(const char *history)
     return verdict;
 }
 
-START_TEST(test_judge__finds_exactly_the_anomaly)
+TEST_CASE("all", .timeout = 300);
+
+TEST(test_judge__finds_exactly_the_anomaly, 0, sizeof cases / sizeof cases[0])
 {
     struct queue_verdict v = judge(cases[_i].history);
     ck_assert_int_eq(v.valid, cases[_i].anomaly == VALID);
@@ -70,9 +72,8 @@ START_TEST(test_judge__finds_exactly_the_anomaly)
         ck_assert_int_eq(v.findings[a].offset, a == cases[_i].anomaly);
     }
 }
-END_TEST
 
-START_TEST(test_judge__rejects_empty_histories_and_invalid_lines)
+TEST(test_judge__rejects_empty_histories_and_invalid_lines)
 {
     struct queue_event event;
     ck_assert(!judge("").valid);
@@ -80,21 +81,4 @@ START_TEST(test_judge__rejects_empty_histories_and_invalid_lines)
     ck_assert(!queue_event_parse("accept 0 0", &event));
     ck_assert(!queue_event_parse("accept 0 0 0x", &event));
     ck_assert(!queue_event_parse("accept 0 0 0 0 0 0 0", &event));
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("checker_queue");
-    TCase *c = tcase_create("all");
-    tcase_set_timeout(c, 300);
-    tcase_add_loop_test(c, test_judge__finds_exactly_the_anomaly, 0,
-                        sizeof cases / sizeof cases[0]);
-    tcase_add_test(c, test_judge__rejects_empty_histories_and_invalid_lines);
-    suite_add_tcase(suite, c);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

@@ -1,8 +1,6 @@
 /* The client for source clusters, against a scripted source. TLS is tested
  * with real brokers, in tests/integration/links. */
-#include <check.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "base/kafka_error.h"
 #include "client/request.h"
@@ -10,6 +8,7 @@
 #include "schema/metadata.h"
 #include "schema/sasl_authenticate.h"
 #include "tests/unit/support/link/scripted_source.h"
+#include "tests/unit/support/runner/test.h"
 
 #define PROPERTIES(...) \
     ((const char *const[]){__VA_ARGS__, "bootstrap.servers=source:9001", NULL})
@@ -140,7 +139,9 @@ static void teardown(void)
     sim_free(sim);
 }
 
-START_TEST(test_invalid_settings_are_named_but_not_quoted)
+TEST_CASE("all", .timeout = 120, .setup = setup, .teardown = teardown);
+
+TEST(test_invalid_settings_are_named_but_not_quoted)
 {
     static const char *const invalid[] = {
         "bootstrap.servers=secret",
@@ -168,9 +169,8 @@ START_TEST(test_invalid_settings_are_named_but_not_quoted)
                       "%s", why);
     }
 }
-END_TEST
 
-START_TEST(test_negotiates_versions_and_learns_brokers)
+TEST(test_negotiates_versions_and_learns_brokers, 0, 2)
 {
     source.old = _i;
     open_client(
@@ -181,7 +181,6 @@ START_TEST(test_negotiates_versions_and_learns_brokers)
     calls->min_version = 8;
     expect_call(2, _i ? ERR_UNSUPPORTED : ERR_OK, "");
 }
-END_TEST
 
 static void advertise_bad_host(int16_t api, void *response)
 {
@@ -191,16 +190,15 @@ static void advertise_bad_host(int16_t api, void *response)
     }
 }
 
-START_TEST(test_ignores_an_invalid_broker_address)
+TEST(test_ignores_an_invalid_broker_address)
 {
     source.edit = advertise_bad_host;
     open_client(PROPERTIES(""));
     expect_call(KAFKA_ANY_BROKER, ERR_OK, "");
     expect_call(2, ERR_NOT_FOUND, "no valid address");
 }
-END_TEST
 
-START_TEST(test_backs_off_and_recovers)
+TEST(test_backs_off_and_recovers)
 {
     open_client(PROPERTIES(""));
     sim_node_crash(source.node, SIM_KILL);
@@ -214,9 +212,8 @@ START_TEST(test_backs_off_and_recovers)
     sim_node_restart(source.node);
     expect_call(KAFKA_ANY_BROKER, ERR_OK, "");
 }
-END_TEST
 
-START_TEST(test_reauthenticates_on_the_same_connection)
+TEST(test_reauthenticates_on_the_same_connection, 0, 3)
 {
     source.needs_login = true;
     source.login_lifetime_ms = 5000;
@@ -230,15 +227,13 @@ START_TEST(test_reauthenticates_on_the_same_connection)
     ck_assert_uint_eq(source.n_connections, 1);
     ck_assert_uint_eq(source.n_logins, 3);
 }
-END_TEST
 
-START_TEST(test_wrong_password_is_not_repeated)
+TEST(test_wrong_password_is_not_repeated, 0, 3)
 {
     open_client(PROPERTIES(SASL, mechanisms[_i], "sasl.password=secret"));
     expect_call(KAFKA_ANY_BROKER, ERR_REFUSED, "SASL_AUTHENTICATION_FAILED");
     ck_assert_ptr_null(strstr(calls->why, "secret"));
 }
-END_TEST
 
 static void accept_any_proof(int16_t api, void *response)
 {
@@ -247,7 +242,7 @@ static void accept_any_proof(int16_t api, void *response)
     }
 }
 
-START_TEST(test_scram_checks_the_source)
+TEST(test_scram_checks_the_source)
 {
     source.edit = accept_any_proof;
     open_client(PROPERTIES(SASL, mechanisms[1], "sasl.password=unknown"));
@@ -255,7 +250,6 @@ START_TEST(test_scram_checks_the_source)
     source.scram_iterations = LIMIT_CLIENT_SCRAM_ITERATIONS + 1;
     expect_call(KAFKA_ANY_BROKER, ERR_REFUSED, "invalid SCRAM challenge");
 }
-END_TEST
 
 static const struct damage {
     int16_t api;
@@ -281,7 +275,7 @@ static void apply_corruption(int16_t api, struct buffer *frame)
     }
 }
 
-START_TEST(test_bad_frame_fails_one_call)
+TEST(test_bad_frame_fails_one_call, 0, 6)
 {
     damage = &damages[_i];
     source.tamper = apply_corruption;
@@ -290,7 +284,6 @@ START_TEST(test_bad_frame_fails_one_call)
     source.tamper = NULL;
     expect_call(KAFKA_ANY_BROKER, ERR_OK, "");
 }
-END_TEST
 
 static void pad_to_24_mib(int16_t api, struct buffer *frame)
 {
@@ -302,7 +295,7 @@ static void pad_to_24_mib(int16_t api, struct buffer *frame)
     }
 }
 
-START_TEST(test_responses_wait_for_memory)
+TEST(test_responses_wait_for_memory)
 {
     source.tamper = pad_to_24_mib;
     open_client(PROPERTIES(""));
@@ -315,9 +308,8 @@ START_TEST(test_responses_wait_for_memory)
     ck_assert(sim_run_while_not(sim, is_done, NULL, 20 * SIM_S));
     ck_assert_int_eq(calls[2].status, ERR_OK);
 }
-END_TEST
 
-START_TEST(test_can_be_freed_at_every_step_of_a_login)
+TEST(test_can_be_freed_at_every_step_of_a_login)
 {
     bool completed = false;
     size_t bytes = 0;
@@ -339,7 +331,6 @@ START_TEST(test_can_be_freed_at_every_step_of_a_login)
         ck_assert_uint_eq(sim_node_bytes(node), bytes);
     }
 }
-END_TEST
 
 /* ---- requests ------------------------------------------------------------ */
 static struct kafka_request routed;
@@ -379,7 +370,7 @@ static void lose_five_responses(int16_t api, struct buffer *frame)
     }
 }
 
-START_TEST(test_only_harmless_requests_are_repeated)
+TEST(test_only_harmless_requests_are_repeated, 0, 4)
 {
     static const struct {
         int16_t api;
@@ -396,9 +387,8 @@ START_TEST(test_only_harmless_requests_are_repeated)
     ck_assert_int_eq(routed.status, rows[_i].status);
     ck_assert_uint_eq(routed.n_lost, n_received - (routed.status == ERR_OK));
 }
-END_TEST
 
-START_TEST(test_a_hung_broker_gets_no_change)
+TEST(test_a_hung_broker_gets_no_change)
 {
     open_client(PROPERTIES("bootstrap.servers=source:9009,source:9001"));
     run_request(API_DELETE_ACLS, (struct kafka_request){0});
@@ -409,7 +399,6 @@ START_TEST(test_a_hung_broker_gets_no_change)
     ck_assert_int_eq(routed.error, KAFKA_NETWORK_EXCEPTION);
     ck_assert_uint_eq(routed.n_lost, 0);
 }
-END_TEST
 
 /* Broker 2 is the controller, and becomes the coordinator. */
 static void redirect(int16_t api, void *response)
@@ -438,7 +427,7 @@ static int16_t moved_at_first(const void *response)
     return n_received == 1 ? KAFKA_NOT_COORDINATOR : KAFKA_NONE;
 }
 
-START_TEST(test_follows_the_controller_and_a_coordinator)
+TEST(test_follows_the_controller_and_a_coordinator, 0, 2)
 {
     const struct kafka_request routes[] = {
         {.coordinator = NULL},
@@ -449,33 +438,4 @@ START_TEST(test_follows_the_controller_and_a_coordinator)
     ck_assert_int_eq(routed.error, KAFKA_NONE);
     ck_assert_uint_eq(n_received, 2);
     ck_assert_str_eq(routed.call.address, "source:9002");
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("link_client");
-    TCase *tc = tcase_create("all");
-    tcase_set_timeout(tc, 120);
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_test(tc, test_invalid_settings_are_named_but_not_quoted);
-    tcase_add_loop_test(tc, test_negotiates_versions_and_learns_brokers, 0, 2);
-    tcase_add_test(tc, test_ignores_an_invalid_broker_address);
-    tcase_add_test(tc, test_backs_off_and_recovers);
-    tcase_add_loop_test(tc, test_reauthenticates_on_the_same_connection, 0, 3);
-    tcase_add_loop_test(tc, test_wrong_password_is_not_repeated, 0, 3);
-    tcase_add_test(tc, test_scram_checks_the_source);
-    tcase_add_loop_test(tc, test_bad_frame_fails_one_call, 0, 6);
-    tcase_add_test(tc, test_responses_wait_for_memory);
-    tcase_add_test(tc, test_can_be_freed_at_every_step_of_a_login);
-    tcase_add_loop_test(tc, test_only_harmless_requests_are_repeated, 0, 4);
-    tcase_add_test(tc, test_a_hung_broker_gets_no_change);
-    tcase_add_loop_test(tc, test_follows_the_controller_and_a_coordinator, 0,
-                        2);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

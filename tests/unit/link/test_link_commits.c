@@ -1,6 +1,5 @@
 /* The commits that a promotion copies from the simulated cluster `a` to `b`. */
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "schema/add_partitions_to_txn.h"
 #include "schema/end_txn.h"
@@ -8,6 +7,7 @@
 #include "schema/init_producer_id.h"
 #include "schema/produce.h"
 #include "tests/unit/support/link_world.h"
+#include "tests/unit/support/runner/test.h"
 
 #define SETTINGS "transaction.state.log.num.partitions=3\n"
 #define N_IDS 6
@@ -140,7 +140,10 @@ static struct sink committed_sink(int number)
     return s;
 }
 
-START_TEST(test_promotion__copies_commits_between_all_coordinators)
+TEST_CASE("all", .timeout = 120, .setup = link_world_begin,
+          .teardown = link_world_end);
+
+TEST(test_promotion__copies_commits_between_all_coordinators)
 {
     struct sink sinks[N_IDS];
     begin();
@@ -156,9 +159,8 @@ START_TEST(test_promotion__copies_commits_between_all_coordinators)
                          KAFKA_INVALID_PRODUCER_ID_MAPPING);
     }
 }
-END_TEST
 
-START_TEST(test_producer_of_two_topics__is_copied_with_the_last)
+TEST(test_producer_of_two_topics__is_copied_with_the_last)
 {
     struct sink sinks[2];
     begin();
@@ -177,9 +179,8 @@ START_TEST(test_producer_of_two_topics__is_copied_with_the_last)
     ck_assert_int_ne(sink_end(&b, &sinks[0], 4, true), KAFKA_NONE);
     ck_assert_int_eq(sink_end(&b, &sinks[1], 4, true), KAFKA_NONE);
 }
-END_TEST
 
-START_TEST(test_marker_without_records__commits_no_aborted_epoch)
+TEST(test_marker_without_records__commits_no_aborted_epoch)
 {
     begin();
     struct sink aborted = sink_start(0);
@@ -192,9 +193,8 @@ START_TEST(test_marker_without_records__commits_no_aborted_epoch)
     promote("t");
     ck_assert_int_eq(sink_end(&b, &aborted, 4, true), KAFKA_PRODUCER_FENCED);
 }
-END_TEST
 
-START_TEST(test_cancelled_promotion__copies_nothing)
+TEST(test_cancelled_promotion__copies_nothing)
 {
     begin();
     struct sink s = committed_sink(0);
@@ -206,10 +206,9 @@ START_TEST(test_cancelled_promotion__copies_nothing)
     EVENTUALLY(site_mirror_is(&b, "t", "failed-over", ""));
     ck_assert_int_eq(sink_commit(&b, &s), KAFKA_INVALID_PRODUCER_ID_MAPPING);
 }
-END_TEST
 
 /* An earlier release would continue a copy with the source's producer id. */
-START_TEST(test_lower_feature_level__copies_nothing)
+TEST(test_lower_feature_level__copies_nothing)
 {
     static const struct levels release = {LEVEL_OLDEST, LEVEL_SCHEMAS - 1};
     b.levels = &release;
@@ -219,24 +218,4 @@ START_TEST(test_lower_feature_level__copies_nothing)
     site_link(&b, LINK_PROMOTE, "");
     EVENTUALLY(site_mirror_is(&b, "t", "promoted", ""));
     ck_assert_int_eq(sink_commit(&b, &s), KAFKA_INVALID_PRODUCER_ID_MAPPING);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("link_commits");
-    TCase *tc = tcase_create("all");
-    tcase_set_timeout(tc, 120);
-    tcase_add_checked_fixture(tc, link_world_begin, link_world_end);
-    tcase_add_test(tc, test_promotion__copies_commits_between_all_coordinators);
-    tcase_add_test(tc, test_producer_of_two_topics__is_copied_with_the_last);
-    tcase_add_test(tc, test_marker_without_records__commits_no_aborted_epoch);
-    tcase_add_test(tc, test_cancelled_promotion__copies_nothing);
-    tcase_add_test(tc, test_lower_feature_level__copies_nothing);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,10 +1,8 @@
 /* A broker mirrors a scripted source that changes leaders, trims, truncates and
  * misbehaves. Loop tests run against a current source (0) and Kafka 2.1 (1). */
-#include <check.h>
-#include <stdlib.h>
-
 #include "jepsen/support/random.h"
 #include "tests/unit/support/link/linked_broker.h"
+#include "tests/unit/support/runner/test.h"
 
 static struct linked_broker w;
 static struct script_log *const log0 = &w.source.logs[0];
@@ -158,8 +156,11 @@ static void expect_durable_fault(const char *reason)
     sim_node_restart(w.source.node);
 }
 
+TEST_CASE("all", .timeout = 120, .setup = setup, .teardown = teardown);
+
 /* ---- copying ------------------------------------------------------------- */
-START_TEST(test_sparse_batches_and_gaps_keep_their_offsets)
+
+TEST(test_sparse_batches_and_gaps_keep_their_offsets, 0, 2)
 {
     mirror_ten(_i, "max.partition.fetch.bytes=240");
     ck_assert_int_eq(w.source.fetch_version, _i ? 10 : 16);
@@ -169,9 +170,8 @@ START_TEST(test_sparse_batches_and_gaps_keep_their_offsets)
     }
     expect_mirrored(log0);
 }
-END_TEST
 
-START_TEST(test_follows_source_leaders)
+TEST(test_follows_source_leaders, 0, 2)
 {
     mirror_ten(_i, "");
     log0->leader = -1;
@@ -183,9 +183,8 @@ START_TEST(test_follows_source_leaders)
         expect_mirrored(log0);
     }
 }
-END_TEST
 
-START_TEST(test_continues_after_power_loss)
+TEST(test_continues_after_power_loss, 0, 2)
 {
     mirror_ten(_i, "max.partition.fetch.bytes=100");
     for (uint64_t i = 0; i < 5; i++) {
@@ -195,9 +194,8 @@ START_TEST(test_continues_after_power_loss)
         expect_mirrored(log0);
     }
 }
-END_TEST
 
-START_TEST(test_fetches_ahead_of_a_stalled_disk_within_a_bound)
+TEST(test_fetches_ahead_of_a_stalled_disk_within_a_bound)
 {
     mirror_ten(false, "max.partition.fetch.bytes=1");
     size_t before = sim_node_bytes(w.node);
@@ -214,9 +212,8 @@ START_TEST(test_fetches_ahead_of_a_stalled_disk_within_a_bound)
     expect_mirrored(log0);
     ck_assert_uint_eq(w.source.n_full_fetches, n_full);
 }
-END_TEST
 
-START_TEST(test_sessions_are_used_lost_and_denied)
+TEST(test_sessions_are_used_lost_and_denied, 0, 2)
 {
     mirror_ten(_i, "");
     w.source.n_fetches = w.source.n_full_fetches = 0;
@@ -234,9 +231,8 @@ START_TEST(test_sessions_are_used_lost_and_denied)
     }
     ck_assert_uint_ge(w.source.n_full_fetches, 3);
 }
-END_TEST
 
-START_TEST(test_honors_throttling)
+TEST(test_honors_throttling)
 {
     mirror_ten(false, "");
     w.source.n_fetches = 0;
@@ -248,9 +244,8 @@ START_TEST(test_honors_throttling)
     w.source.throttle_ms = 0;
     expect_mirrored(log0);
 }
-END_TEST
 
-START_TEST(test_quota_below_the_fetch_size)
+TEST(test_quota_below_the_fetch_size)
 {
     w.source.old = true;
     w.source.throttle_ms = 6000;
@@ -260,10 +255,10 @@ START_TEST(test_quota_below_the_fetch_size)
     w.source.quota_bytes = 50000;
     expect_mirrored(log0);
 }
-END_TEST
 
 /* ---- trims --------------------------------------------------------------- */
-START_TEST(test_starts_inside_the_first_batch)
+
+TEST(test_starts_inside_the_first_batch, 0, 2)
 {
     w.source.old = _i;
     log0->end = 5000;
@@ -275,9 +270,8 @@ START_TEST(test_starts_inside_the_first_batch)
     expect_mirrored(log1);
     ck_assert_int_eq(linked_status(&w, 0).skipped_offsets, 0);
 }
-END_TEST
 
-START_TEST(test_trim_of_an_idle_source_is_followed)
+TEST(test_trim_of_an_idle_source_is_followed, 0, 2)
 {
     mirror_ten(_i, "");
     log0->start = 4;
@@ -285,9 +279,8 @@ START_TEST(test_trim_of_an_idle_source_is_followed)
     log0->start = 10;
     expect_mirrored(log0);
 }
-END_TEST
 
-START_TEST(test_trim_after_leader_changes_is_exact)
+TEST(test_trim_after_leader_changes_is_exact, 0, 2)
 {
     mirror_ten(_i, "");
     log0->leader = 2;
@@ -297,9 +290,8 @@ START_TEST(test_trim_after_leader_changes_is_exact)
     sim_run_for(w.sim, 20 * SIM_S);
     expect_mirrored(log0);
 }
-END_TEST
 
-START_TEST(test_trim_past_the_mirror_is_reported)
+TEST(test_trim_past_the_mirror_is_reported, 0, 2)
 {
     mirror_ten(_i, "");
     pause_link();
@@ -313,9 +305,8 @@ START_TEST(test_trim_past_the_mirror_is_reported)
     append(log0, 1);
     expect_mirrored(log0);
 }
-END_TEST
 
-START_TEST(test_possibly_missed_tombstones_fault_the_partition)
+TEST(test_possibly_missed_tombstones_fault_the_partition)
 {
     append(log0, 10);
     append(log1, 10);
@@ -344,7 +335,6 @@ START_TEST(test_possibly_missed_tombstones_fault_the_partition)
     linked_change(&w, LINK_RESUME, "");
     expect_status(FETCHER_FAULTED, "tombstones from offset 20");
 }
-END_TEST
 
 /* After an idle time, the broker is down while the source leaves a gap. */
 static void miss_a_gap(uint64_t outage_s, const char *source_retention)
@@ -359,150 +349,9 @@ static void miss_a_gap(uint64_t outage_s, const char *source_retention)
     linked_restart(&w, SIM_KILL);
 }
 
-START_TEST(test_gap_after_a_long_outage_faults_the_partition)
-{
-    static const struct {
-        const char *settings, *source_retention;
-        uint64_t outage_s;
-    } cases[] = {
-        {"cleanup.policy=compact delete.retention.ms=70000", NULL, 80},
-        {"cleanup.policy=compact delete.retention.ms=1000", NULL, 3},
-        /* The source's settings change during the outage. */
-        {"cleanup.policy=compact", "1000", 3},
-        {"cleanup.policy=compact delete.retention.ms=1000", "86400000", 3},
-        {"cleanup.policy=delete delete.retention.ms=70000", NULL, 80}};
-    append(log0, 9);
-    script_append(log0, 1)->timestamp =
-        env_wall_ms(sim_env(w.node, 0)) + 170000;
-    linked_mirror(&w, "", cases[_i].settings);
-    miss_a_gap(cases[_i].outage_s, cases[_i].source_retention);
-    expect_durable_fault("missed tombstones from offset 10");
-}
-END_TEST
-
-START_TEST(test_gap_after_a_short_outage_is_copied_despite_old_records)
-{
-    append(log0, 10);
-    linked_mirror(&w, "", "cleanup.policy=compact delete.retention.ms=70000");
-    miss_a_gap(50, "70000");
-    expect_mirrored(log0);
-    ck_assert_str_eq(linked_status(&w, 0).reason, "");
-}
-END_TEST
-
-START_TEST(test_possibly_missed_marker_cannot_be_accepted)
-{
-    append(log0, 9);
-    script_append(log0, 1)->transactional = true;
-    linked_mirror(&w, "", "cleanup.policy=compact delete.retention.ms=70000");
-    miss_a_gap(80, NULL);
-    expect_status(FETCHER_FAULTED, "missed the marker");
-    pause_and_resume_topic();
-    expect_durable_fault("missed the marker");
-}
-END_TEST
-
-START_TEST(test_first_copy_without_delete_retention_gives_a_notice)
-{
-    for (int i = 0; i < 10; i++) {
-        script_append(log0, 2);
-    }
-    linked_mirror(&w, "max.partition.fetch.bytes=1",
-                  "cleanup.policy=compact delete.retention.ms=0");
-    expect_mirrored(log0);
-    expect_status(FETCHER_MIRRORING, "missed tombstones");
-}
-END_TEST
-
-START_TEST(test_first_copy_stops_at_a_late_gap_in_a_transaction)
-{
-    script_append(log0, 1)->transactional = true;
-    append(log0, 9);
-    log0->end++;
-    append(log0, 1);
-    linked_mirror(&w, "max.partition.fetch.bytes=1",
-                  "cleanup.policy=compact delete.retention.ms=0");
-    expect_durable_fault("missed the marker");
-}
-END_TEST
-
-/* The source compacts never (_i = 0), at first (1), or later (2). */
-START_TEST(test_slow_copy_passes_old_gaps_unless_the_source_compacts)
-{
-    for (int i = 0; i < 200; i++) {
-        script_append(log0, 2);
-    }
-    w.source.delete_retention_ms = "30000";
-    w.source.cleanup_policy = _i == 1 ? "compact,delete" : "delete";
-    sim_net_delay(w.sim, NULL, NULL, 250 * SIM_MS, 251 * SIM_MS);
-    linked_mirror(&w, "max.partition.fetch.bytes=1",
-                  "delete.retention.ms=30000");
-    sim_run_for(w.sim, 20 * SIM_S);
-    w.source.cleanup_policy = _i == 2 ? "compact" : "delete";
-    sim_run_for(w.sim, 80 * SIM_S);
-    sim_net_delay(w.sim, NULL, NULL, SIM_MS, 2 * SIM_MS);
-    if (_i == 0) {
-        expect_mirrored(log0);
-        ck_assert_str_eq(linked_status(&w, 0).reason, "");
-    } else {
-        expect_status(FETCHER_FAULTED, "missed tombstones");
-    }
-}
-END_TEST
-
-/* The source's delete.retention.ms is shorter than the mirror's from the start
- * (_i = 0), becomes shorter (1), or is longer (2). */
-START_TEST(test_excluded_delete_retention_follows_the_source)
-{
-    append(log0, 10);
-    w.source.delete_retention_ms = _i == 0 ? "1000" : "86400000";
-    linked_mirror(&w, "configs.exclude=delete.retention.ms",
-                  _i == 2 ? "cleanup.policy=compact delete.retention.ms=1000"
-                          : "cleanup.policy=compact");
-    expect_mirrored(log0);
-    w.source.delete_retention_ms = _i == 2 ? "86400000" : "1000";
-    miss_a_gap(3, "86400000");
-    if (_i == 2) {
-        expect_mirrored(log0);
-    } else {
-        expect_status(FETCHER_FAULTED, "missed tombstones");
-    }
-}
-END_TEST
-
-START_TEST(test_earlier_start_of_the_source_is_reported)
-{
-    log0->start = 5;
-    mirror_ten(_i, "");
-    log0->start = 2;
-    linked_restart(&w, SIM_KILL);
-    ck_assert(expect_status(FETCHER_MIRRORING, "before the mirror's start")
-                  .lacks_start);
-    log0->start = 5;
-    sim_run_for(w.sim, SIM_S);
-    ck_assert(!linked_status(&w, 0).lacks_start);
-}
-END_TEST
-
-START_TEST(test_lag_is_estimated_after_a_restart)
-{
-    script_append(log0, 1)->timestamp = env_wall_ms(sim_env(w.node, 0));
-    linked_mirror(&w, "", "cleanup.policy=compact delete.retention.ms=70000");
-    expect_mirrored(log0);
-    sim_node_crash(w.source.node, SIM_KILL);
-    sim_run_for(w.sim, 80 * SIM_S);
-    linked_restart(&w, SIM_KILL);
-    int64_t lag_ms =
-        expect_status(FETCHER_UNAVAILABLE, "cannot be reached").lag_ms;
-    ck_assert(lag_ms >= 80000 && lag_ms < 90000);
-    script_append(log0, 5);
-    sim_node_restart(w.source.node);
-    expect_status(FETCHER_FAULTED, "missed tombstones");
-}
-END_TEST
-
 /* ---- another log --------------------------------------------------------- */
-START_TEST(test_unclean_election_faults_the_partition)
+
+TEST(test_unclean_election_faults_the_partition, 0, 2)
 {
     mirror_ten(_i, "");
     script_truncate(log0, 7);
@@ -515,9 +364,8 @@ START_TEST(test_unclean_election_faults_the_partition)
     append(log1, 1);
     expect_mirrored(log1);
 }
-END_TEST
 
-START_TEST(test_truncation_within_an_epoch_faults_the_partition)
+TEST(test_truncation_within_an_epoch_faults_the_partition, 0, 2)
 {
     mirror_ten(_i, "");
     script_truncate(log0, 3);
@@ -526,9 +374,8 @@ START_TEST(test_truncation_within_an_epoch_faults_the_partition)
     sim_run_for(w.sim, 30 * SIM_S);
     ck_assert_int_eq(linked_status(&w, 0).mirror_end, 10);
 }
-END_TEST
 
-START_TEST(test_recreated_topic_is_not_copied)
+TEST(test_recreated_topic_is_not_copied, 0, 2)
 {
     mirror_ten(_i, "");
     w.source.topic_id.b[0]++;
@@ -540,24 +387,6 @@ START_TEST(test_recreated_topic_is_not_copied)
             .mirror_end,
         10);
 }
-END_TEST
-
-START_TEST(test_recreation_without_topic_ids_is_found_by_content)
-{
-    mirror_ten(true, "");
-    pause_link();
-    script_truncate(log0, 0);
-    for (int i = 0; i < 20; i++) {
-        script_append(log0, 1)->timestamp = 12345;
-    }
-    linked_restart(&w, SIM_KILL);
-    linked_change(&w, LINK_RESUME, "");
-    ck_assert_int_eq(
-        expect_status(FETCHER_FAULTED, "other records at offset 9").mirror_end,
-        10);
-    expect_mirrored(log1);
-}
-END_TEST
 
 /* Simulates a restored source: the same topic id, epoch and timestamps, but
  * different values from offset 5. */
@@ -569,19 +398,6 @@ static void restore_source(int64_t end)
     }
 }
 
-START_TEST(test_restored_source_is_found_by_content)
-{
-    mirror_ten(false, "");
-    pause_link();
-    restore_source(10 + _i);
-    linked_change(&w, LINK_RESUME, "");
-    expect_status(FETCHER_FAULTED, "other records at offset 9");
-    log0->start = log0->end; /* deletes the records that differ */
-    pause_and_resume_topic();
-    expect_durable_fault("other records at offset 9");
-}
-END_TEST
-
 /* Appends two offsets, as one batch or two, with the same timestamp. */
 static void append_pair(int n_batches)
 {
@@ -590,133 +406,7 @@ static void append_pair(int n_batches)
     }
 }
 
-/* The last batches end at the same offset. The mirror's (_i = 0) or the
- * source's (1) begins earlier. */
-START_TEST(test_restored_source_is_found_by_batch_boundaries)
-{
-    append(log0, 8);
-    append_pair(1 + _i);
-    linked_mirror(&w, "", "");
-    expect_mirrored(log0);
-    pause_link();
-    script_truncate(log0, 8);
-    append_pair(2 - _i);
-    append(log0, 1);
-    linked_change(&w, LINK_RESUME, "");
-    expect_status(FETCHER_FAULTED, "other records at offset 8");
-}
-END_TEST
-
-/* The source (_i = 0) or the mirror (1) has a filler in place of the first
- * offset of the other's batch. */
-START_TEST(test_batch_that_was_cut_is_no_fault)
-{
-    append(log0, 8);
-    append_pair(1 + _i);
-    log0->batches[8].empty = _i == 1;
-    linked_mirror(&w, "", "");
-    expect_mirrored(log0);
-    pause_link();
-    script_truncate(log0, 8);
-    append_pair(2 - _i);
-    log0->batches[8].empty = _i == 0;
-    append(log0, 1);
-    linked_change(&w, LINK_RESUME, "");
-    ck_assert(sim_run_while_not(w.sim, is_caught_up, log0, 60 * SIM_S));
-    ck_assert_int_eq(linked_status(&w, 0).uncompared, _i == 0);
-}
-END_TEST
-
-/* If _i is 0, the source has only compacted its log. Otherwise the source was
- * restored, and keeps _i of the records that differ. */
-START_TEST(test_compacted_source_is_compared_at_its_newest_batch)
-{
-    mirror_ten(false, "");
-    pause_link();
-    restore_source(5 + _i);
-    log0->end = 12;
-    append(log0, 1);
-    linked_change(&w, LINK_RESUME, "");
-    if (_i == 0) {
-        expect_mirrored(log0);
-        linked_restart(&w, SIM_DROP_ALL);
-        expect_status(FETCHER_MIRRORING, "link verify");
-        pause_and_resume_topic();
-        ck_assert_str_eq(linked_status(&w, 0).reason, "");
-    } else {
-        expect_status(FETCHER_FAULTED, "other records");
-    }
-}
-END_TEST
-
-/* The mirror's last batch is empty. The source still has that batch's record,
- * after a gap (_i = 0), or was restored (1). */
-START_TEST(test_mirror_without_its_last_record_is_compared_earlier)
-{
-    append(log0, 8);
-    log0->end = 9;
-    struct script_batch *last = script_append(log0, 1);
-    last->empty = true;
-    linked_mirror(&w, "", "");
-    expect_mirrored(log0);
-    pause_link();
-    last->empty = false;
-    if (_i == 1) {
-        restore_source(10);
-    }
-    append(log0, 1);
-    linked_change(&w, LINK_RESUME, "");
-    if (_i == 1) {
-        expect_status(FETCHER_FAULTED, "other records");
-    } else {
-        ck_assert(sim_run_while_not(w.sim, is_caught_up, log0, 60 * SIM_S));
-        ck_assert_str_eq(linked_status(&w, 0).reason, "");
-    }
-}
-END_TEST
-
-/* A source that was restored from a backup ends with empty batches in place of
- * markers and uncommitted records. It is unchanged (_i = 0; 1 with the policy
- * compact), has compacted the mirror's newest record (2), or has other records
- * (3). */
-START_TEST(test_source_that_ends_with_a_gap_is_compared_before_it)
-{
-    append(log0, 8);
-    for (int i = 1; i <= 3; i++) {
-        struct script_batch *filler = script_append(log0, i);
-        filler->empty = true;
-        filler->epoch = -1;
-    }
-    linked_mirror(&w, "", _i == 1 ? "cleanup.policy=compact" : "");
-    expect_mirrored(log0);
-    pause_link();
-    log0->batches[7].empty = _i == 2;
-    log0->batches[7].value_size += _i == 3;
-    append(log0, 1);
-    linked_change(&w, LINK_RESUME, "");
-    if (_i == 3) {
-        expect_status(FETCHER_FAULTED, "other records at offset 7");
-    } else {
-        ck_assert(sim_run_while_not(w.sim, is_caught_up, log0, 60 * SIM_S));
-        ck_assert_int_eq(linked_status(&w, 0).uncompared, _i == 2);
-    }
-}
-END_TEST
-
-START_TEST(test_restore_between_two_requests_is_found)
-{
-    mirror_ten(false, "");
-    w.source.throttle_ms = 10000;
-    sim_run_for(w.sim, SIM_S);
-    sim_node_crash(w.source.node, SIM_KILL);
-    restore_source(15);
-    w.source.throttle_ms = 0;
-    sim_node_restart(w.source.node);
-    expect_durable_fault("other records at offset 9");
-}
-END_TEST
-
-START_TEST(test_another_cluster_is_not_copied)
+TEST(test_another_cluster_is_not_copied, 0, 2)
 {
     mirror_ten(_i, "");
     sim_node_crash(w.source.node, SIM_KILL);
@@ -727,10 +417,10 @@ START_TEST(test_another_cluster_is_not_copied)
     ck_assert_int_eq(
         expect_status(FETCHER_UNAVAILABLE, "another cluster").mirror_end, 10);
 }
-END_TEST
 
 /* ---- pause and failover -------------------------------------------------- */
-START_TEST(test_response_after_a_pause_is_dropped)
+
+TEST(test_response_after_a_pause_is_dropped, 0, 2)
 {
     mirror_ten(_i, "");
     w.source.holds_fetches = true;
@@ -746,9 +436,8 @@ START_TEST(test_response_after_a_pause_is_dropped)
     linked_change(&w, LINK_RESUME, "");
     expect_mirrored(log0);
 }
-END_TEST
 
-START_TEST(test_response_from_before_a_resume_is_dropped)
+TEST(test_response_from_before_a_resume_is_dropped, 0, 2)
 {
     mirror_ten(_i, "");
     sim_net_cut(w.sim, w.source.node, w.node);
@@ -761,9 +450,8 @@ START_TEST(test_response_from_before_a_resume_is_dropped)
     sim_run_for(w.sim, 10 * SIM_S);
     expect_mirrored(log0);
 }
-END_TEST
 
-START_TEST(test_failover_does_not_wait_for_a_silent_source)
+TEST(test_failover_does_not_wait_for_a_silent_source)
 {
     mirror_ten(false, "");
     w.source.holds_fetches = true;
@@ -780,7 +468,6 @@ START_TEST(test_failover_does_not_wait_for_a_silent_source)
     sim_run_for(w.sim, 5 * SIM_S);
     ck_assert_int_eq(linked_status(&w, 0).mirror_end, 10);
 }
-END_TEST
 
 /* ---- misbehavior --------------------------------------------------------- */
 static int misbehavior;
@@ -818,7 +505,7 @@ static void misbehave(int16_t api, void *response)
     }
 }
 
-START_TEST(test_bad_responses_are_reported_and_retried_slowly)
+TEST(test_bad_responses_are_reported_and_retried_slowly, 0, 7)
 {
     mirror_ten(false, "max.partition.fetch.bytes=100");
     misbehavior = _i;
@@ -833,7 +520,6 @@ START_TEST(test_bad_responses_are_reported_and_retried_slowly)
     w.source.edit = NULL;
     expect_mirrored(log0);
 }
-END_TEST
 
 static void inflate_large_frames(int16_t api, struct buffer *frame)
 {
@@ -842,7 +528,7 @@ static void inflate_large_frames(int16_t api, struct buffer *frame)
     }
 }
 
-START_TEST(test_oversized_batch_faults_only_its_partition)
+TEST(test_oversized_batch_faults_only_its_partition, 0, 2)
 {
     mirror_ten(_i, "");
     w.source.tamper = inflate_large_frames;
@@ -856,7 +542,6 @@ START_TEST(test_oversized_batch_faults_only_its_partition)
     linked_change(&w, LINK_RESUME, "");
     expect_mirrored(log0);
 }
-END_TEST
 
 static void corrupt_randomly(int16_t api, struct buffer *frame)
 {
@@ -869,7 +554,7 @@ static void corrupt_randomly(int16_t api, struct buffer *frame)
 }
 
 /* The teardown checks that the broker still stops, and holds no responses. */
-START_TEST(test_survives_random_bytes)
+TEST(test_survives_random_bytes, 0, 10)
 {
     mirror_ten(_i % 2, "request.timeout.ms=200");
     prng_seed(sim_prng(w.sim), (uint64_t)_i);
@@ -879,9 +564,8 @@ START_TEST(test_survives_random_bytes)
         sim_run_for(w.sim, 100 * SIM_MS);
     }
 }
-END_TEST
 
-START_TEST(test_new_password_takes_effect)
+TEST(test_new_password_takes_effect)
 {
     w.source.needs_login = true;
     append(log0, 1);
@@ -893,71 +577,284 @@ START_TEST(test_new_password_takes_effect)
     linked_change(&w, LINK_UPDATE, "sasl.password=" SCRIPT_PASSWORD);
     expect_mirrored(log0);
 }
-END_TEST
 
-int main(void)
+TEST(test_recreation_without_topic_ids_is_found_by_content)
 {
-    Suite *suite = suite_create("link_fetcher");
-    TCase *tc = tcase_create("all");
-    tcase_set_timeout(tc, 120);
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_loop_test(tc, test_sparse_batches_and_gaps_keep_their_offsets, 0,
-                        2);
-    tcase_add_loop_test(tc, test_follows_source_leaders, 0, 2);
-    tcase_add_loop_test(tc, test_continues_after_power_loss, 0, 2);
-    tcase_add_test(tc, test_fetches_ahead_of_a_stalled_disk_within_a_bound);
-    tcase_add_loop_test(tc, test_sessions_are_used_lost_and_denied, 0, 2);
-    tcase_add_test(tc, test_honors_throttling);
-    tcase_add_test(tc, test_quota_below_the_fetch_size);
-    tcase_add_loop_test(tc, test_starts_inside_the_first_batch, 0, 2);
-    tcase_add_loop_test(tc, test_trim_of_an_idle_source_is_followed, 0, 2);
-    tcase_add_loop_test(tc, test_trim_after_leader_changes_is_exact, 0, 2);
-    tcase_add_loop_test(tc, test_trim_past_the_mirror_is_reported, 0, 2);
-    tcase_add_test(tc, test_possibly_missed_tombstones_fault_the_partition);
-    tcase_add_loop_test(tc, test_unclean_election_faults_the_partition, 0, 2);
-    tcase_add_loop_test(
-        tc, test_truncation_within_an_epoch_faults_the_partition, 0, 2);
-    tcase_add_loop_test(tc, test_recreated_topic_is_not_copied, 0, 2);
-    tcase_add_loop_test(tc, test_another_cluster_is_not_copied, 0, 2);
-    tcase_add_loop_test(tc, test_response_after_a_pause_is_dropped, 0, 2);
-    tcase_add_loop_test(tc, test_response_from_before_a_resume_is_dropped, 0,
-                        2);
-    tcase_add_test(tc, test_failover_does_not_wait_for_a_silent_source);
-    tcase_add_loop_test(tc, test_bad_responses_are_reported_and_retried_slowly,
-                        0, 7);
-    tcase_add_loop_test(tc, test_oversized_batch_faults_only_its_partition, 0,
-                        2);
-    tcase_add_loop_test(tc, test_survives_random_bytes, 0, 10);
-    tcase_add_test(tc, test_new_password_takes_effect);
-    tcase_add_test(tc, test_recreation_without_topic_ids_is_found_by_content);
-    tcase_add_test(tc, test_lag_is_estimated_after_a_restart);
-    tcase_add_loop_test(tc, test_gap_after_a_long_outage_faults_the_partition,
-                        0, 5);
-    tcase_add_test(tc,
-                   test_gap_after_a_short_outage_is_copied_despite_old_records);
-    tcase_add_test(tc, test_possibly_missed_marker_cannot_be_accepted);
-    tcase_add_test(tc, test_first_copy_without_delete_retention_gives_a_notice);
-    tcase_add_loop_test(tc, test_earlier_start_of_the_source_is_reported, 0, 2);
-    tcase_add_loop_test(tc, test_batch_that_was_cut_is_no_fault, 0, 2);
-    tcase_add_loop_test(tc, test_restored_source_is_found_by_content, 0, 2);
-    tcase_add_loop_test(tc, test_restored_source_is_found_by_batch_boundaries,
-                        0, 2);
-    tcase_add_loop_test(
-        tc, test_compacted_source_is_compared_at_its_newest_batch, 0, 5);
-    tcase_add_loop_test(
-        tc, test_mirror_without_its_last_record_is_compared_earlier, 0, 2);
-    tcase_add_loop_test(
-        tc, test_source_that_ends_with_a_gap_is_compared_before_it, 0, 4);
-    tcase_add_test(tc, test_restore_between_two_requests_is_found);
-    tcase_add_test(tc, test_first_copy_stops_at_a_late_gap_in_a_transaction);
-    tcase_add_loop_test(
-        tc, test_slow_copy_passes_old_gaps_unless_the_source_compacts, 0, 3);
-    tcase_add_loop_test(tc, test_excluded_delete_retention_follows_the_source,
-                        0, 3);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+    mirror_ten(true, "");
+    pause_link();
+    script_truncate(log0, 0);
+    for (int i = 0; i < 20; i++) {
+        script_append(log0, 1)->timestamp = 12345;
+    }
+    linked_restart(&w, SIM_KILL);
+    linked_change(&w, LINK_RESUME, "");
+    ck_assert_int_eq(
+        expect_status(FETCHER_FAULTED, "other records at offset 9").mirror_end,
+        10);
+    expect_mirrored(log1);
+}
+
+TEST(test_lag_is_estimated_after_a_restart)
+{
+    script_append(log0, 1)->timestamp = env_wall_ms(sim_env(w.node, 0));
+    linked_mirror(&w, "", "cleanup.policy=compact delete.retention.ms=70000");
+    expect_mirrored(log0);
+    sim_node_crash(w.source.node, SIM_KILL);
+    sim_run_for(w.sim, 80 * SIM_S);
+    linked_restart(&w, SIM_KILL);
+    int64_t lag_ms =
+        expect_status(FETCHER_UNAVAILABLE, "cannot be reached").lag_ms;
+    ck_assert(lag_ms >= 80000 && lag_ms < 90000);
+    script_append(log0, 5);
+    sim_node_restart(w.source.node);
+    expect_status(FETCHER_FAULTED, "missed tombstones");
+}
+
+TEST(test_gap_after_a_long_outage_faults_the_partition, 0, 5)
+{
+    static const struct {
+        const char *settings, *source_retention;
+        uint64_t outage_s;
+    } cases[] = {
+        {"cleanup.policy=compact delete.retention.ms=70000", NULL, 80},
+        {"cleanup.policy=compact delete.retention.ms=1000", NULL, 3},
+        /* The source's settings change during the outage. */
+        {"cleanup.policy=compact", "1000", 3},
+        {"cleanup.policy=compact delete.retention.ms=1000", "86400000", 3},
+        {"cleanup.policy=delete delete.retention.ms=70000", NULL, 80}};
+    append(log0, 9);
+    script_append(log0, 1)->timestamp =
+        env_wall_ms(sim_env(w.node, 0)) + 170000;
+    linked_mirror(&w, "", cases[_i].settings);
+    miss_a_gap(cases[_i].outage_s, cases[_i].source_retention);
+    expect_durable_fault("missed tombstones from offset 10");
+}
+
+TEST(test_gap_after_a_short_outage_is_copied_despite_old_records)
+{
+    append(log0, 10);
+    linked_mirror(&w, "", "cleanup.policy=compact delete.retention.ms=70000");
+    miss_a_gap(50, "70000");
+    expect_mirrored(log0);
+    ck_assert_str_eq(linked_status(&w, 0).reason, "");
+}
+
+TEST(test_possibly_missed_marker_cannot_be_accepted)
+{
+    append(log0, 9);
+    script_append(log0, 1)->transactional = true;
+    linked_mirror(&w, "", "cleanup.policy=compact delete.retention.ms=70000");
+    miss_a_gap(80, NULL);
+    expect_status(FETCHER_FAULTED, "missed the marker");
+    pause_and_resume_topic();
+    expect_durable_fault("missed the marker");
+}
+
+TEST(test_first_copy_without_delete_retention_gives_a_notice)
+{
+    for (int i = 0; i < 10; i++) {
+        script_append(log0, 2);
+    }
+    linked_mirror(&w, "max.partition.fetch.bytes=1",
+                  "cleanup.policy=compact delete.retention.ms=0");
+    expect_mirrored(log0);
+    expect_status(FETCHER_MIRRORING, "missed tombstones");
+}
+
+TEST(test_earlier_start_of_the_source_is_reported, 0, 2)
+{
+    log0->start = 5;
+    mirror_ten(_i, "");
+    log0->start = 2;
+    linked_restart(&w, SIM_KILL);
+    ck_assert(expect_status(FETCHER_MIRRORING, "before the mirror's start")
+                  .lacks_start);
+    log0->start = 5;
+    sim_run_for(w.sim, SIM_S);
+    ck_assert(!linked_status(&w, 0).lacks_start);
+}
+
+/* The source (_i = 0) or the mirror (1) has a filler in place of the first
+ * offset of the other's batch. */
+TEST(test_batch_that_was_cut_is_no_fault, 0, 2)
+{
+    append(log0, 8);
+    append_pair(1 + _i);
+    log0->batches[8].empty = _i == 1;
+    linked_mirror(&w, "", "");
+    expect_mirrored(log0);
+    pause_link();
+    script_truncate(log0, 8);
+    append_pair(2 - _i);
+    log0->batches[8].empty = _i == 0;
+    append(log0, 1);
+    linked_change(&w, LINK_RESUME, "");
+    ck_assert(sim_run_while_not(w.sim, is_caught_up, log0, 60 * SIM_S));
+    ck_assert_int_eq(linked_status(&w, 0).uncompared, _i == 0);
+}
+
+TEST(test_restored_source_is_found_by_content, 0, 2)
+{
+    mirror_ten(false, "");
+    pause_link();
+    restore_source(10 + _i);
+    linked_change(&w, LINK_RESUME, "");
+    expect_status(FETCHER_FAULTED, "other records at offset 9");
+    log0->start = log0->end; /* deletes the records that differ */
+    pause_and_resume_topic();
+    expect_durable_fault("other records at offset 9");
+}
+
+/* The last batches end at the same offset. The mirror's (_i = 0) or the
+ * source's (1) begins earlier. */
+TEST(test_restored_source_is_found_by_batch_boundaries, 0, 2)
+{
+    append(log0, 8);
+    append_pair(1 + _i);
+    linked_mirror(&w, "", "");
+    expect_mirrored(log0);
+    pause_link();
+    script_truncate(log0, 8);
+    append_pair(2 - _i);
+    append(log0, 1);
+    linked_change(&w, LINK_RESUME, "");
+    expect_status(FETCHER_FAULTED, "other records at offset 8");
+}
+
+/* If _i is 0, the source has only compacted its log. Otherwise the source was
+ * restored, and keeps _i of the records that differ. */
+TEST(test_compacted_source_is_compared_at_its_newest_batch, 0, 5)
+{
+    mirror_ten(false, "");
+    pause_link();
+    restore_source(5 + _i);
+    log0->end = 12;
+    append(log0, 1);
+    linked_change(&w, LINK_RESUME, "");
+    if (_i == 0) {
+        expect_mirrored(log0);
+        linked_restart(&w, SIM_DROP_ALL);
+        expect_status(FETCHER_MIRRORING, "link verify");
+        pause_and_resume_topic();
+        ck_assert_str_eq(linked_status(&w, 0).reason, "");
+    } else {
+        expect_status(FETCHER_FAULTED, "other records");
+    }
+}
+
+/* The mirror's last batch is empty. The source still has that batch's record,
+ * after a gap (_i = 0), or was restored (1). */
+TEST(test_mirror_without_its_last_record_is_compared_earlier, 0, 2)
+{
+    append(log0, 8);
+    log0->end = 9;
+    struct script_batch *last = script_append(log0, 1);
+    last->empty = true;
+    linked_mirror(&w, "", "");
+    expect_mirrored(log0);
+    pause_link();
+    last->empty = false;
+    if (_i == 1) {
+        restore_source(10);
+    }
+    append(log0, 1);
+    linked_change(&w, LINK_RESUME, "");
+    if (_i == 1) {
+        expect_status(FETCHER_FAULTED, "other records");
+    } else {
+        ck_assert(sim_run_while_not(w.sim, is_caught_up, log0, 60 * SIM_S));
+        ck_assert_str_eq(linked_status(&w, 0).reason, "");
+    }
+}
+
+/* A source that was restored from a backup ends with empty batches in place of
+ * markers and uncommitted records. It is unchanged (_i = 0; 1 with the policy
+ * compact), has compacted the mirror's newest record (2), or has other records
+ * (3). */
+TEST(test_source_that_ends_with_a_gap_is_compared_before_it, 0, 4)
+{
+    append(log0, 8);
+    for (int i = 1; i <= 3; i++) {
+        struct script_batch *filler = script_append(log0, i);
+        filler->empty = true;
+        filler->epoch = -1;
+    }
+    linked_mirror(&w, "", _i == 1 ? "cleanup.policy=compact" : "");
+    expect_mirrored(log0);
+    pause_link();
+    log0->batches[7].empty = _i == 2;
+    log0->batches[7].value_size += _i == 3;
+    append(log0, 1);
+    linked_change(&w, LINK_RESUME, "");
+    if (_i == 3) {
+        expect_status(FETCHER_FAULTED, "other records at offset 7");
+    } else {
+        ck_assert(sim_run_while_not(w.sim, is_caught_up, log0, 60 * SIM_S));
+        ck_assert_int_eq(linked_status(&w, 0).uncompared, _i == 2);
+    }
+}
+
+TEST(test_restore_between_two_requests_is_found)
+{
+    mirror_ten(false, "");
+    w.source.throttle_ms = 10000;
+    sim_run_for(w.sim, SIM_S);
+    sim_node_crash(w.source.node, SIM_KILL);
+    restore_source(15);
+    w.source.throttle_ms = 0;
+    sim_node_restart(w.source.node);
+    expect_durable_fault("other records at offset 9");
+}
+
+TEST(test_first_copy_stops_at_a_late_gap_in_a_transaction)
+{
+    script_append(log0, 1)->transactional = true;
+    append(log0, 9);
+    log0->end++;
+    append(log0, 1);
+    linked_mirror(&w, "max.partition.fetch.bytes=1",
+                  "cleanup.policy=compact delete.retention.ms=0");
+    expect_durable_fault("missed the marker");
+}
+
+/* The source compacts never (_i = 0), at first (1), or later (2). */
+TEST(test_slow_copy_passes_old_gaps_unless_the_source_compacts, 0, 3)
+{
+    for (int i = 0; i < 200; i++) {
+        script_append(log0, 2);
+    }
+    w.source.delete_retention_ms = "30000";
+    w.source.cleanup_policy = _i == 1 ? "compact,delete" : "delete";
+    sim_net_delay(w.sim, NULL, NULL, 250 * SIM_MS, 251 * SIM_MS);
+    linked_mirror(&w, "max.partition.fetch.bytes=1",
+                  "delete.retention.ms=30000");
+    sim_run_for(w.sim, 20 * SIM_S);
+    w.source.cleanup_policy = _i == 2 ? "compact" : "delete";
+    sim_run_for(w.sim, 80 * SIM_S);
+    sim_net_delay(w.sim, NULL, NULL, SIM_MS, 2 * SIM_MS);
+    if (_i == 0) {
+        expect_mirrored(log0);
+        ck_assert_str_eq(linked_status(&w, 0).reason, "");
+    } else {
+        expect_status(FETCHER_FAULTED, "missed tombstones");
+    }
+}
+
+/* The source's delete.retention.ms is shorter than the mirror's from the start
+ * (_i = 0), becomes shorter (1), or is longer (2). */
+TEST(test_excluded_delete_retention_follows_the_source, 0, 3)
+{
+    append(log0, 10);
+    w.source.delete_retention_ms = _i == 0 ? "1000" : "86400000";
+    linked_mirror(&w, "configs.exclude=delete.retention.ms",
+                  _i == 2 ? "cleanup.policy=compact delete.retention.ms=1000"
+                          : "cleanup.policy=compact");
+    expect_mirrored(log0);
+    w.source.delete_retention_ms = _i == 2 ? "86400000" : "1000";
+    miss_a_gap(3, "86400000");
+    if (_i == 2) {
+        expect_mirrored(log0);
+    } else {
+        expect_status(FETCHER_FAULTED, "missed tombstones");
+    }
 }

@@ -1,8 +1,6 @@
 /* The decisions of a link's sync. */
-#include <check.h>
-#include <stdlib.h>
-
 #include "net/links/plan.h"
+#include "tests/unit/support/runner/test.h"
 
 static const struct uuid no_id, first_id = {{1}}, second_id = {{2}};
 static const partition_report log_10_to_20 = {.topic_id = {{1}},
@@ -11,7 +9,9 @@ static const partition_report log_10_to_20 = {.topic_id = {{1}},
                                               .end_offset = 20,
                                               .end_epoch = 7};
 
-START_TEST(test_missing_source_topic__recovers_only_with_the_same_id)
+TEST_CASE("all", .timeout = 120);
+
+TEST(test_missing_source_topic__recovers_only_with_the_same_id)
 {
     struct image_mirror m = {.state = MIRROR_ACTIVE, .source_topic = first_id};
     ck_assert_int_eq(plan_mirror(m, &second_id).fault, SOURCE_FAULT_RECREATED);
@@ -20,9 +20,8 @@ START_TEST(test_missing_source_topic__recovers_only_with_the_same_id)
     ck_assert_int_eq(plan_mirror(m, &first_id).state, MIRROR_ACTIVE);
     ck_assert_int_eq(plan_mirror(m, &second_id).state, MIRROR_FAULTED);
 }
-END_TEST
 
-START_TEST(test_source_without_ids__may_gain_them_but_not_lose_a_topic)
+TEST(test_source_without_ids__may_gain_them_but_not_lose_a_topic)
 {
     struct image_mirror m = {.state = MIRROR_DRAINING};
     ck_assert_int_eq(plan_mirror(m, &no_id).state, MIRROR_DRAINING);
@@ -32,9 +31,8 @@ START_TEST(test_source_without_ids__may_gain_them_but_not_lose_a_topic)
     m.state = MIRROR_PROMOTED;
     ck_assert_int_eq(plan_mirror(m, NULL).state, MIRROR_PROMOTED);
 }
-END_TEST
 
-START_TEST(test_source_defaults__are_copied_only_if_records_depend_on_them)
+TEST(test_source_defaults__are_copied_only_if_records_depend_on_them)
 {
     ck_assert_pstr_eq(plan_config("retention.ms", "-1", false, "5"), "-1");
     ck_assert_ptr_null(plan_config("retention.ms", "5", false, "5"));
@@ -43,9 +41,8 @@ START_TEST(test_source_defaults__are_copied_only_if_records_depend_on_them)
     ck_assert(plan_config_is_local("remote.storage.enable"));
     ck_assert(!plan_config_is_local("min.compaction.lag.ms"));
 }
-END_TEST
 
-START_TEST(test_offsets__stay_within_the_log_and_its_epochs)
+TEST(test_offsets__stay_within_the_log_and_its_epochs)
 {
     static const struct group_position cases[][2] = {
         {{9, 2}, {10, -1}},   {{10, 2}, {10, 2}},
@@ -57,9 +54,8 @@ START_TEST(test_offsets__stay_within_the_log_and_its_epochs)
         ck_assert_int_eq(got.epoch, cases[i][1].epoch);
     }
 }
-END_TEST
 
-START_TEST(test_offset__goes_back_only_if_the_link_wrote_it)
+TEST(test_offset__goes_back_only_if_the_link_wrote_it)
 {
     ck_assert_int_eq(plan_offset(0, -1, -1), OFFSET_COMMIT);
     ck_assert_int_eq(plan_offset(5, 5, -1), OFFSET_IN_SYNC);
@@ -67,9 +63,8 @@ START_TEST(test_offset__goes_back_only_if_the_link_wrote_it)
     ck_assert_int_eq(plan_offset(5, 8, 5), OFFSET_KEEP_LOCAL);
     ck_assert_int_eq(plan_offset(5, 8, -1), OFFSET_KEEP_LOCAL);
 }
-END_TEST
 
-START_TEST(test_promotion__needs_equal_ends_and_no_open_transaction)
+TEST(test_promotion__needs_equal_ends_and_no_open_transaction)
 {
     partition_report p = log_10_to_20;
     ck_assert(strstr(plan_promotion(&p, 20), "cannot fetch"));
@@ -86,9 +81,8 @@ START_TEST(test_promotion__needs_equal_ends_and_no_open_transaction)
     p.faulted = true;
     ck_assert(strstr(plan_promotion(&p, 20), "faulted"));
 }
-END_TEST
 
-START_TEST(test_failback__is_in_place_only_at_a_stable_fork)
+TEST(test_failback__is_in_place_only_at_a_stable_fork)
 {
     partition_report local = log_10_to_20;
     partition_report source = {
@@ -107,9 +101,8 @@ START_TEST(test_failback__is_in_place_only_at_a_stable_fork)
     source.source_topic_id = second_id;
     ck_assert_int_eq(plan_failback(&local, &source), FAILBACK_UNRELATED);
 }
-END_TEST
 
-START_TEST(test_failback__keeps_records_that_only_one_side_has)
+TEST(test_failback__keeps_records_that_only_one_side_has, 0, 4)
 {
     partition_report local = log_10_to_20;
     partition_report source = {.source_topic_id = first_id,
@@ -122,31 +115,4 @@ START_TEST(test_failback__keeps_records_that_only_one_side_has)
     source.ended_faulted = _i == 2;
     local.compacted = _i == 3 ? 1 : 0;
     ck_assert_int_eq(plan_failback(&local, &source), FAILBACK_REPLACE);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("link_plan");
-    TCase *tc = tcase_create("all");
-    tcase_set_timeout(tc, 120);
-    tcase_add_test(tc,
-                   test_missing_source_topic__recovers_only_with_the_same_id);
-    tcase_add_test(tc,
-                   test_source_without_ids__may_gain_them_but_not_lose_a_topic);
-    tcase_add_test(
-        tc, test_source_defaults__are_copied_only_if_records_depend_on_them);
-    tcase_add_test(tc, test_offsets__stay_within_the_log_and_its_epochs);
-    tcase_add_test(tc, test_offset__goes_back_only_if_the_link_wrote_it);
-    tcase_add_test(tc,
-                   test_promotion__needs_equal_ends_and_no_open_transaction);
-    tcase_add_test(tc, test_failback__is_in_place_only_at_a_stable_fork);
-    tcase_add_loop_test(tc, test_failback__keeps_records_that_only_one_side_has,
-                        0, 4);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,11 +1,11 @@
 /* The roles of a link with sync.acls, from the simulated cluster `a` to `b`. */
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "metadata/security/roles.h"
 #include "net/api/security/acl_wire.h"
 #include "schema/delete_acls.h"
 #include "tests/unit/support/link_world.h"
+#include "tests/unit/support/runner/test.h"
 
 #define SYNC "sync.interval.ms=500 sync.acls=true"
 #define AUTHORIZER                                                \
@@ -105,7 +105,9 @@ static bool reads(const char *user, const char *topic)
     return may(&b, user, "", ACL_READ, topic);
 }
 
-START_TEST(test_members__follow_for_the_roles_of_synced_acls)
+TEST_CASE("all", .timeout = 120, .setup = link_world_begin, .teardown = end);
+
+TEST(test_members__follow_for_the_roles_of_synced_acls)
 {
     begin("");
     add(&a, MEMBER("other", "User:ann"));
@@ -126,9 +128,8 @@ START_TEST(test_members__follow_for_the_roles_of_synced_acls)
     drop(&a, MEMBER("billing", "Group:Finance"));
     EVENTUALLY(image_acls(site_image(&b))->n == 0);
 }
-END_TEST
 
-START_TEST(test_local_role__neither_gains_nor_loses_members)
+TEST(test_local_role__neither_gains_nor_loses_members, 0, 4)
 {
     static const char *const reasons[] = {
         "super.users", "(allow Role:ops read topic:own)",
@@ -153,9 +154,8 @@ START_TEST(test_local_role__neither_gains_nor_loses_members)
     ck_assert(has(&b, MEMBER("ops", "User:both")));
     ck_assert(!has(&b, MEMBER("ops", "User:remote")));
 }
-END_TEST
 
-START_TEST(test_copied_member__is_removed_unless_that_lifts_a_local_denial)
+TEST(test_copied_member__is_removed_unless_that_lifts_a_local_denial, 0, 2)
 {
     begin("");
     add(&a, MEMBER("r", "User:ann"));
@@ -167,9 +167,8 @@ START_TEST(test_copied_member__is_removed_unless_that_lifts_a_local_denial)
     ck_assert_int_eq(has(&b, MEMBER("r", "User:ann")), _i);
     ck_assert_int_eq(site_has_notice(&b, "acls", "User:ann in role r"), _i);
 }
-END_TEST
 
-START_TEST(test_local_member__holds_back_the_grants_of_its_role)
+TEST(test_local_member__holds_back_the_grants_of_its_role)
 {
     begin("");
     add(&b, MEMBER("r", "User:local"));
@@ -184,9 +183,8 @@ START_TEST(test_local_member__holds_back_the_grants_of_its_role)
     EVENTUALLY(site_mirror_is(&b, "t", "promoted", ""));
     ck_assert(reads("ann", "t"));
 }
-END_TEST
 
-START_TEST(test_denial_without_its_members__holds_back_what_it_limits)
+TEST(test_denial_without_its_members__holds_back_what_it_limits, 0, 2)
 {
     static struct levels release = {LEVEL_OLDEST, LEVEL_ACL_ROLES - 1};
     b.levels = &release;
@@ -219,9 +217,8 @@ START_TEST(test_denial_without_its_members__holds_back_what_it_limits)
     ck_assert_int_eq(image_acls(site_image(&b))->n,
                      image_acls(site_image(&a))->n);
 }
-END_TEST
 
-START_TEST(test_denial_of_a_local_role__costs_no_other_team_its_access)
+TEST(test_denial_of_a_local_role__costs_no_other_team_its_access)
 {
     begin("");
     add(&b, ALLOW("Role:ops", "own"));
@@ -251,9 +248,8 @@ START_TEST(test_denial_of_a_local_role__costs_no_other_team_its_access)
     EVENTUALLY(may(&b, "eve", "Team", ACL_READ, "t"));
     EVENTUALLY(image_acls(site_image(&b))->n == 4);
 }
-END_TEST
 
-START_TEST(test_failback__removes_the_members_that_were_removed)
+TEST(test_failback__removes_the_members_that_were_removed)
 {
     begin("");
     add(&a, MEMBER("r", "User:leaver"));
@@ -270,7 +266,6 @@ START_TEST(test_failback__removes_the_members_that_were_removed)
     EVENTUALLY(has(&a, MEMBER("r", "User:joiner")));
     EVENTUALLY(site_has_notice(&a, "acls", "User:local in role r"));
 }
-END_TEST
 
 /* ---- random changes ------------------------------------------------------ */
 static const char *const users[] = {"u1", "u2", "u3"};
@@ -322,7 +317,7 @@ static void change_at_random(void)
 /* The source changes while the link is paused. No state on the way may then
  * allow what the source denies both before and after. The members of r3 cannot
  * be copied in half of the cases. */
-START_TEST(test_random_changes__never_allow_what_the_source_denies)
+TEST(test_random_changes__never_allow_what_the_source_denies, 0, 4)
 {
     static const char *const of_b[] = {"", OPEN, ";Role:r3", (";Role:r3" OPEN)};
     begin(of_b[_i % 4]);
@@ -347,33 +342,4 @@ START_TEST(test_random_changes__never_allow_what_the_source_denies)
         ck_assert_uint_eq(permissions(&b) & ~after, 0);
         ck_assert(_i % 4 >= 2 || permissions(&b) == after);
     }
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("link_roles");
-    TCase *tc = tcase_create("all");
-    tcase_set_timeout(tc, 120);
-    tcase_add_checked_fixture(tc, link_world_begin, end);
-    tcase_add_test(tc, test_members__follow_for_the_roles_of_synced_acls);
-    tcase_add_loop_test(tc, test_local_role__neither_gains_nor_loses_members, 0,
-                        4);
-    tcase_add_loop_test(
-        tc, test_copied_member__is_removed_unless_that_lifts_a_local_denial, 0,
-        2);
-    tcase_add_test(tc, test_local_member__holds_back_the_grants_of_its_role);
-    tcase_add_loop_test(
-        tc, test_denial_without_its_members__holds_back_what_it_limits, 0, 2);
-    tcase_add_test(tc,
-                   test_denial_of_a_local_role__costs_no_other_team_its_access);
-    tcase_add_test(tc, test_failback__removes_the_members_that_were_removed);
-    tcase_add_loop_test(
-        tc, test_random_changes__never_allow_what_the_source_denies, 0, 4);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -5,6 +5,7 @@
 #include "net/links/sync_impl.h"
 #include "registry/copy/link_comparer.h"
 #include "tests/unit/support/link_world.h"
+#include "tests/unit/support/runner/test.h"
 
 #define FROM_A "bootstrap.servers=a0:9092 sync.interval.ms=500 "
 
@@ -42,7 +43,10 @@ static void begin(void)
     site_link(&b, LINK_CREATE, FROM_A);
 }
 
-START_TEST(test_comparison__follows_both_topics)
+TEST_CASE("link_schemas", .timeout = 120, .setup = link_world_begin,
+          .teardown = link_world_end);
+
+TEST(test_comparison__follows_both_topics)
 {
     begin();
     EVENTUALLY(site_has_notice(&b, "schemas:t", "is missing"));
@@ -64,7 +68,6 @@ START_TEST(test_comparison__follows_both_topics)
     add_schema(&a, "t-value", 2, "string");
     EVENTUALLY(site_mirror_is(&b, "t", "promoted", ""));
 }
-END_TEST
 
 static void await_work(void)
 {
@@ -74,7 +77,7 @@ static void await_work(void)
     }
 }
 
-START_TEST(test_stop_during_a_comparison__waits_for_the_worker)
+TEST(test_stop_during_a_comparison__waits_for_the_worker)
 {
     begin();
     EVENTUALLY(site_has_notice(&b, "schemas:t", "is missing"));
@@ -83,21 +86,4 @@ START_TEST(test_stop_during_a_comparison__waits_for_the_worker)
     unit_broker_stop(&b.units[0]);
     EVENTUALLY(b.units[0].stopped);
     unit_broker_free(&b.units[0]);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("link_schemas");
-    TCase *tc = tcase_create("link_schemas");
-    tcase_add_checked_fixture(tc, link_world_begin, link_world_end);
-    tcase_set_timeout(tc, 120);
-    tcase_add_test(tc, test_comparison__follows_both_topics);
-    tcase_add_test(tc, test_stop_during_a_comparison__waits_for_the_worker);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed != 0;
 }

@@ -1,6 +1,5 @@
 /* The control plane of a link from the simulated cluster `a` to `b`. */
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "base/log/log.h"
 #include "net/limits.h"
@@ -11,6 +10,7 @@
 #include "schema/delete_acls.h"
 #include "schema/init_producer_id.h"
 #include "tests/unit/support/link_world.h"
+#include "tests/unit/support/runner/test.h"
 
 #define FROM_A "bootstrap.servers=a0:9092 sync.interval.ms=500 "
 #define FAILBACK "bootstrap.servers=b0:9092 sync.interval.ms=500 failback=true"
@@ -55,8 +55,12 @@ static const char *setting(const char *key)
     return image_topic_config(site_topic(&b, "t"), key);
 }
 
+TEST_CASE("all", .timeout = 120, .setup = link_world_begin,
+          .teardown = link_world_end);
+
 /* ---- topics and settings ------------------------------------------------- */
-START_TEST(test_new_topics_and_partitions__follow_the_patterns)
+
+TEST(test_new_topics_and_partitions__follow_the_patterns)
 {
     begin_with("", "");
     link_up(FROM_A "topics=t.* topics.exclude=tmp");
@@ -72,9 +76,8 @@ START_TEST(test_new_topics_and_partitions__follow_the_patterns)
     ck_assert_int_eq(site_try_link(&b, LINK_UPDATE, "topics=("),
                      KAFKA_INVALID_CONFIG);
 }
-END_TEST
 
-START_TEST(test_partitions_beyond_the_limit__are_reported_and_hold_a_promotion)
+TEST(test_partitions_beyond_the_limit__are_reported_and_hold_a_promotion)
 {
     begin_with("", "");
     link_up(FROM_A "max.partitions=4");
@@ -89,10 +92,9 @@ START_TEST(test_partitions_beyond_the_limit__are_reported_and_hold_a_promotion)
     ck_assert_int_eq(site_topic(&b, "t")->n_partitions, 5);
     ck_assert_ptr_nonnull(site_topic(&b, "two"));
 }
-END_TEST
 
 /* KAFKA-13255 */
-START_TEST(test_differing_defaults__give_a_notice_unless_excluded)
+TEST(test_differing_defaults__give_a_notice_unless_excluded)
 {
     begin_with("log.retention.hours=720\nlog.segment.bytes=5000000\n", "");
     link_up(FROM_A);
@@ -108,7 +110,6 @@ START_TEST(test_differing_defaults__give_a_notice_unless_excluded)
     site_link(&b, LINK_UPDATE, "configs.exclude=retention.ms");
     EVENTUALLY(site_status(&b)->n_notices == 0);
 }
-END_TEST
 
 /* As a broker with a schema registry would. */
 static void call_validate(struct env *env, void *arg)
@@ -127,7 +128,7 @@ static void on_validated(struct metadata_call *call)
     ck_assert_int_eq(call->results->error, KAFKA_NONE);
 }
 
-START_TEST(test_schema_validation__is_not_copied_without_a_registry)
+TEST(test_schema_validation__is_not_copied_without_a_registry)
 {
     struct metadata_call call = {.cb = on_validated};
     begin();
@@ -137,9 +138,8 @@ START_TEST(test_schema_validation__is_not_copied_without_a_registry)
     site_link(&b, LINK_UPDATE, "configs.exclude=confluent.*");
     EVENTUALLY(site_status(&b)->n_notices == 0);
 }
-END_TEST
 
-START_TEST(test_settings__follow_and_filters_hold_at_creation)
+TEST(test_settings__follow_and_filters_hold_at_creation)
 {
     begin_with("log.retention.ms=-1\nlog.segment.bytes=5000000\n", "");
     site_configure(&a, "t", "segment.ms", "77777");
@@ -163,10 +163,9 @@ START_TEST(test_settings__follow_and_filters_hold_at_creation)
     several_rounds();
     ck_assert_uint_eq(image_version(site_image(&b)).v, settled.v);
 }
-END_TEST
 
 /* Kafka pull request 22380 */
-START_TEST(test_deleted_and_recreated_source__shows_and_can_be_rebuilt)
+TEST(test_deleted_and_recreated_source__shows_and_can_be_rebuilt)
 {
     begin();
     site_delete(&a, "t");
@@ -181,9 +180,8 @@ START_TEST(test_deleted_and_recreated_source__shows_and_can_be_rebuilt)
     ck_assert_int_eq(site_end(&b, "t.diverged-1"), 10);
     ck_assert_int_eq(site_status(&b)->n_topics, 1);
 }
-END_TEST
 
-START_TEST(test_name_collision__is_left_alone_and_holds_a_promotion)
+TEST(test_name_collision__is_left_alone_and_holds_a_promotion)
 {
     begin_with("", "");
     site_create(&a, "mine", 2);
@@ -200,9 +198,8 @@ START_TEST(test_name_collision__is_left_alone_and_holds_a_promotion)
     ck_assert_int_eq(site_topic(&b, "mine")->n_partitions, 1);
     ck_assert_int_eq(site_topic(&b, "mine")->mirror.state, MIRROR_NONE);
 }
-END_TEST
 
-START_TEST(test_wrong_cluster__is_not_synced)
+TEST(test_wrong_cluster__is_not_synced)
 {
     static struct site c;
     begin();
@@ -215,11 +212,11 @@ START_TEST(test_wrong_cluster__is_not_synced)
     site_link(&b, LINK_UPDATE, FROM_A);
     EVENTUALLY(site_link_is(&b, "active", ""));
 }
-END_TEST
 
 /* ---- group offsets ------------------------------------------------------- */
+
 /* KAFKA-12468 and Redpanda 17260 */
-START_TEST(test_offsets__are_clamped_and_keep_their_epoch_across_coordinators)
+TEST(test_offsets__are_clamped_and_keep_their_epoch_across_coordinators)
 {
     begin_with("", AUTHORIZER);
     int32_t epoch = site_topic(&a, "t")->partitions->leader_epoch;
@@ -244,11 +241,10 @@ START_TEST(test_offsets__are_clamped_and_keep_their_epoch_across_coordinators)
         site_restart(&b);
     }
 }
-END_TEST
 
 /* The source dies, or the link is paused, at different steps of a round. The
  * dry run of a failover shows this list. */
-START_TEST(test_offsets__stay_listed_as_clamped_after_an_interrupted_round)
+TEST(test_offsets__stay_listed_as_clamped_after_an_interrupted_round, 0, 10)
 {
     begin();
     site_commit(&a, "beyond", "t", 50, -1);
@@ -268,9 +264,8 @@ START_TEST(test_offsets__stay_listed_as_clamped_after_an_interrupted_round)
     ck_assert(
         wire_str_is(site_status(&b)->clamped_offsets->group_id, "beyond"));
 }
-END_TEST
 
-START_TEST(test_offsets__follow_a_reset_but_spare_local_consumers)
+TEST(test_offsets__follow_a_reset_but_spare_local_consumers)
 {
     begin();
     site_commit(&a, "g", "t", 6, -1);
@@ -288,9 +283,8 @@ START_TEST(test_offsets__follow_a_reset_but_spare_local_consumers)
     EVENTUALLY(site_has_notice(&b, "group:g", "ahead"));
     ck_assert_int_eq(offset(&b, "g"), 9);
 }
-END_TEST
 
-START_TEST(test_offsets_of_mirrors__do_not_expire_during_an_outage)
+TEST(test_offsets_of_mirrors__do_not_expire_during_an_outage)
 {
     begin_with("",
                "offsets.retention.minutes=1\noffsets.retention.check.interval."
@@ -305,7 +299,6 @@ START_TEST(test_offsets_of_mirrors__do_not_expire_during_an_outage)
     ck_assert_int_eq(site_committed(&b, "g", "own").committed_offset, -1);
     ck_assert_int_eq(offset(&b, "g"), 6);
 }
-END_TEST
 
 /* ---- the share group "q" ------------------------------------------------- */
 static bool try_reset(struct site *site, int64_t start)
@@ -363,72 +356,6 @@ static void begin_queue(void)
     EVENTUALLY(start_offset(&b) == 4);
 }
 
-START_TEST(test_start_offsets__are_clamped_and_written_only_after_a_change)
-{
-    begin_queue();
-    ck_assert(try_reset(&a, 50));
-    EVENTUALLY(start_offset(&b) == 10);
-    several_rounds();
-    int64_t written = site_end(&b, "__consumer_offsets");
-    ck_assert_int_gt(written, 0);
-    several_rounds();
-    ck_assert_int_eq(site_end(&b, "__consumer_offsets"), written);
-
-    sim_node_crash(site_controller(&b)->node, SIM_KILL);
-    ck_assert(try_reset(&a, 2));
-    site_restart(&b);
-    several_rounds();
-    EVENTUALLY(start_offset(&b) == 2);
-    /* The preferred controller returns, and writes the start offset once. */
-    EVENTUALLY(site_controller(&b) == &b.units[0]);
-    several_rounds();
-    ck_assert(try_reset(&b, 7));
-    EVENTUALLY(site_has_notice(&b, "group:q", "ahead"));
-    ck_assert_int_eq(start_offset(&b), 7);
-}
-END_TEST
-
-START_TEST(test_share_members__keep_their_state_and_do_not_block_a_promotion)
-{
-    begin_queue();
-    join_queue(&b);
-    ck_assert(try_reset(&a, 6));
-    join_queue(&a);
-    EVENTUALLY(site_has_notice(&b, "group:q", "has members"));
-    site_link(&b, LINK_PROMOTE, "t");
-    several_rounds();
-    several_rounds();
-    ck_assert(site_mirror_is(&b, "t", "promoted", ""));
-    ck_assert_int_eq(start_offset(&b), 4);
-}
-END_TEST
-
-START_TEST(test_share_group_with_a_taken_name__does_not_block_a_promotion)
-{
-    begin();
-    site_commit(&b, "q", "t", 1, -1);
-    site_commit(&a, "g", "t", 1, -1);
-    EVENTUALLY(try_reset(&a, 4));
-    EVENTUALLY(site_has_notice(&b, "group:q", "may be skipped"));
-    site_link(&b, LINK_PROMOTE, "t");
-    EVENTUALLY(site_mirror_is(&b, "t", "promoted", ""));
-}
-END_TEST
-
-START_TEST(test_start_offsets__stop_at_a_failover_and_return_in_a_failback)
-{
-    begin_queue();
-    site_link(&b, LINK_FAILOVER, "t");
-    EVENTUALLY(site_produce(&b, "t", 2) == KAFKA_NONE);
-    ck_assert(try_reset(&a, 9));
-    several_rounds();
-    ck_assert_int_eq(start_offset(&b), 4);
-    site_link(&a, LINK_CREATE, FAILBACK);
-    EVENTUALLY(start_offset(&a) == 4);
-    ck_assert_ptr_null(site_topic(&a, "t.diverged-1"));
-}
-END_TEST
-
 /* ---- ACLs ---------------------------------------------------------------- */
 static void allow(struct site *site, int8_t type, const char *name,
                   const char *principal)
@@ -461,7 +388,7 @@ static void revoke_all(struct site *site)
     (void)site_request(site, API_DELETE_ACLS, 3, &revoke);
 }
 
-START_TEST(test_acls__follow_on_request_except_those_of_the_cluster)
+TEST(test_acls__follow_on_request_except_those_of_the_cluster)
 {
     begin_with(AUTHORIZER ";User:ANONYMOUS", AUTHORIZER);
     allow(&a, ACL_TOPIC, "t", "User:app");
@@ -481,9 +408,8 @@ START_TEST(test_acls__follow_on_request_except_those_of_the_cluster)
     ck_assert_int_eq(acls->n, 1);
     ck_assert_str_eq(acls->list->principal, "User:local");
 }
-END_TEST
 
-START_TEST(test_acls__have_a_notice_after_many_about_topics)
+TEST(test_acls__have_a_notice_after_many_about_topics)
 {
     begin_with(AUTHORIZER ";User:ANONYMOUS", AUTHORIZER);
     allow(&b, ACL_TOPIC, "t", "User:local");
@@ -497,9 +423,8 @@ START_TEST(test_acls__have_a_notice_after_many_about_topics)
     several_rounds();
     ck_assert(site_has_notice(&b, "acls", "1 ACL(s)"));
 }
-END_TEST
 
-START_TEST(test_groups_that_the_source_may_hide__give_a_notice)
+TEST(test_groups_that_the_source_may_hide__give_a_notice)
 {
     begin_with(AUTHORIZER, "");
     allow(&a, ACL_TOPIC, "t", "User:ANONYMOUS");
@@ -508,7 +433,6 @@ START_TEST(test_groups_that_the_source_may_hide__give_a_notice)
     allow(&a, ACL_CLUSTER, ACL_CLUSTER_NAME, "User:ANONYMOUS");
     EVENTUALLY(site_status(&b)->n_notices == 0);
 }
-END_TEST
 
 static void count_lines(void *arg, enum log_level level, const char *component,
                         const char *line)
@@ -520,7 +444,7 @@ static void count_lines(void *arg, enum log_level level, const char *component,
 }
 
 /* KAFKA-14781 */
-START_TEST(test_source_without_authorizer__gives_one_notice)
+TEST(test_source_without_authorizer__gives_one_notice)
 {
     static int lines;
     begin_with("", "");
@@ -530,9 +454,8 @@ START_TEST(test_source_without_authorizer__gives_one_notice)
     ck_assert_int_eq(site_status(&b)->n_notices, 1);
     ck_assert_int_eq(lines, 1);
 }
-END_TEST
 
-START_TEST(test_password__is_neither_described_nor_logged)
+TEST(test_password__is_neither_described_nor_logged)
 {
     static int lines;
     begin_with("", "");
@@ -545,10 +468,10 @@ START_TEST(test_password__is_neither_described_nor_logged)
     ck_assert(c[0].sensitive && c[0].value.n < 0);
     ck_assert(wire_str_is(c[1].value, "u"));
 }
-END_TEST
 
 /* ---- promotion and failover ---------------------------------------------- */
-START_TEST(test_promotion__waits_for_producers_and_survives_the_controller)
+
+TEST(test_promotion__waits_for_producers_and_survives_the_controller)
 {
     begin();
     site_link(&b, LINK_PROMOTE, "");
@@ -569,9 +492,8 @@ START_TEST(test_promotion__waits_for_producers_and_survives_the_controller)
     ck_assert_int_eq(site_produce(&b, "t", 1), KAFKA_NONE);
     site_link(&b, LINK_DELETE, "");
 }
-END_TEST
 
-START_TEST(test_promotion__does_not_take_an_outage_for_stopped_producers)
+TEST(test_promotion__does_not_take_an_outage_for_stopped_producers)
 {
     begin();
     site_link(&b, LINK_PROMOTE, "");
@@ -590,9 +512,8 @@ START_TEST(test_promotion__does_not_take_an_outage_for_stopped_producers)
     EVENTUALLY(site_link_is(&b, "stopped", ""));
     ck_assert_int_eq(site_end(&b, "t"), site_end(&a, "t"));
 }
-END_TEST
 
-START_TEST(test_promotion_of_a_topic__waits_for_its_consumers_and_the_source)
+TEST(test_promotion_of_a_topic__waits_for_its_consumers_and_the_source)
 {
     begin();
     site_create(&a, "stays", 1);
@@ -611,58 +532,8 @@ START_TEST(test_promotion_of_a_topic__waits_for_its_consumers_and_the_source)
     ck_assert_int_eq(offset(&b, "g"), 4);
     ck_assert(site_mirror_is(&b, "stays", "mirroring", ""));
 }
-END_TEST
 
-START_TEST(test_promotion_of_topics__outlasts_a_fault_unless_it_is_cancelled)
-{
-    bool cancels = _i == 1;
-    begin_with(AUTHORIZER, "");
-    site_create(&a, "two", 1);
-    allow(&a, ACL_TOPIC, "*", "User:ANONYMOUS");
-    link_up(FROM_A);
-    site_link(&b, LINK_PROMOTE, "t two");
-    revoke_all(&a);
-    allow(&a, ACL_TOPIC, "two", "User:ANONYMOUS");
-    several_rounds();
-    ck_assert(site_mirror_is(&b, "t", "faulted", "promotion stays pending"));
-    ck_assert(site_mirror_is(&b, "two", "promoting", "topic:t:"));
-    ck_assert(
-        !mirror_fetches_from(site_image(&b), &site_topic(&b, "t")->mirror));
-    if (cancels) {
-        site_link(&b, LINK_RESUME, "");
-        ck_assert_int_eq(site_topic(&b, "t")->mirror.state, MIRROR_FAULTED);
-    }
-    sim_node_crash(site_controller(&b)->node, SIM_KILL);
-    ck_assert_int_eq(site_produce(&a, "t", 2), KAFKA_NONE);
-    allow(&a, ACL_TOPIC, "t", "User:ANONYMOUS");
-    EVENTUALLY(site_end(&b, "t") == 12);
-    EVENTUALLY(site_mirror_is(&b, "t", cancels ? "mirroring" : "promoted", ""));
-}
-END_TEST
-
-START_TEST(test_deleted_topic__is_not_mirrored_again_after_its_promotion)
-{
-    begin();
-    site_link(&b, LINK_PROMOTE, "t");
-    EVENTUALLY(site_mirror_is(&b, "t", "promoted", ""));
-    site_delete(&b, "t");
-    site_create(&a, "two", 1);
-    several_rounds();
-    ck_assert_ptr_nonnull(site_topic(&b, "two"));
-    ck_assert_ptr_null(site_topic(&b, "t"));
-
-    site_create(&b, "t", 1);
-    several_rounds();
-    ck_assert_int_eq(site_status(&b)->n_notices, 0);
-    ck_assert_int_eq(site_try_link(&b, LINK_REBUILD, "t"),
-                     KAFKA_POLICY_VIOLATION);
-    site_delete(&b, "t");
-    site_link(&b, LINK_UPDATE, "topics.deleted=other");
-    EVENTUALLY(site_end(&b, "t") == 10);
-}
-END_TEST
-
-START_TEST(test_failover__needs_neither_the_source_nor_the_same_controller)
+TEST(test_failover__needs_neither_the_source_nor_the_same_controller)
 {
     begin();
     for (int i = 0; i < b.n; i++) {
@@ -684,11 +555,10 @@ START_TEST(test_failover__needs_neither_the_source_nor_the_same_controller)
     several_rounds();
     ck_assert_ptr_null(site_topic(&b, "afterwards"));
 }
-END_TEST
 
 /* The controller stops at different steps of a round, in each of which it waits
  * 300 ms for the source. It continues after the failover. */
-START_TEST(test_failover__is_not_overwritten_by_a_paused_controller)
+TEST(test_failover__is_not_overwritten_by_a_paused_controller, 0, 20)
 {
     bool is_whole_link = _i % 2 == 0;
     begin_with(AUTHORIZER ";User:ANONYMOUS", AUTHORIZER);
@@ -713,9 +583,8 @@ START_TEST(test_failover__is_not_overwritten_by_a_paused_controller)
     ck_assert_str_eq(setting("retention.ms"), "-1");
     ck_assert(acls->n == 0 || !is_whole_link);
 }
-END_TEST
 
-START_TEST(test_failover__rejects_offsets_that_the_link_sent_before_it)
+TEST(test_failover__rejects_offsets_that_the_link_sent_before_it)
 {
     begin_queue();
     EVENTUALLY(offset(&b, "g") == 1);
@@ -730,7 +599,6 @@ START_TEST(test_failover__rejects_offsets_that_the_link_sent_before_it)
     ck_assert_int_eq(start_offset(&b), 4);
     ck_assert(try_reset(&b, 8));
 }
-END_TEST
 
 static int64_t new_producer_id(void)
 {
@@ -741,7 +609,7 @@ static int64_t new_producer_id(void)
     return r->producer_id;
 }
 
-START_TEST(test_cached_producer_ids__are_dropped_with_the_first_link)
+TEST(test_cached_producer_ids__are_dropped_with_the_first_link)
 {
     /* Start below LEVEL_LINKS. From that level on, even the first block of
      * producer ids is in the cluster's own range. */
@@ -758,10 +626,10 @@ START_TEST(test_cached_producer_ids__are_dropped_with_the_first_link)
     link_up(FROM_A);
     ck_assert_int_gt(new_producer_id(), first + UINT32_MAX);
 }
-END_TEST
 
 /* ---- failback ------------------------------------------------------------ */
-START_TEST(test_failback__keeps_a_divergent_tail_and_reuses_other_logs)
+
+TEST(test_failback__keeps_a_divergent_tail_and_reuses_other_logs)
 {
     begin();
     site_create(&a, "clean", 2);
@@ -789,75 +657,8 @@ START_TEST(test_failback__keeps_a_divergent_tail_and_reuses_other_logs)
     site_link(&a, LINK_PROMOTE, "t clean");
     EVENTUALLY(site_produce(&a, "clean", 1) == KAFKA_NONE);
 }
-END_TEST
 
-START_TEST(test_failback__copies_again_if_only_the_old_primary_compacts)
-{
-    begin();
-    site_link(&b, LINK_FAILOVER, "");
-    EVENTUALLY(site_produce(&b, "t", 2) == KAFKA_NONE);
-    site_configure(&a, "t", "cleanup.policy", "compact");
-    site_link(&a, LINK_CREATE, FAILBACK);
-    EVENTUALLY(site_end(&a, "t") == 12);
-    ck_assert_int_eq(site_end(&a, "t.diverged-1"), 10);
-}
-END_TEST
-
-/* The divergence must be detected although both logs end at the same offset. */
-START_TEST(test_restored_source__blocks_promotion_and_failback_in_place)
-{
-    begin();
-    site_kill(&a);
-    struct sim_disk_copy *disk = sim_disk_copy(a.units[0].node);
-    site_restart(&a);
-    EVENTUALLY(site_produce(&a, "t", 2) == KAFKA_NONE);
-    EVENTUALLY(site_end(&b, "t") == 12);
-    site_link(&b, LINK_PAUSE, "");
-    site_kill(&a);
-    sim_disk_restore(a.units[0].node, disk);
-    sim_disk_copy_free(disk);
-    site_restart(&a);
-    EVENTUALLY(site_produce(&a, "t", 2) == KAFKA_NONE);
-    site_link(&b, LINK_RESUME, "");
-    site_link(&b, LINK_PROMOTE, "");
-    for (int i = 0; i < b.n; i++) {
-        several_rounds();
-        sim_node_crash(b.units[i].node, SIM_KILL);
-        EVENTUALLY(site_mirror_is(&b, "t", "faulted", "other records"));
-        site_restart(&b);
-    }
-    site_link(&b, LINK_FAILOVER, "");
-    site_link(&a, LINK_CREATE, FAILBACK);
-    EVENTUALLY(site_end(&a, "t.diverged-1") == 12 && site_end(&a, "t") == 12);
-}
-END_TEST
-
-START_TEST(test_failback__removes_only_the_grants_that_were_revoked)
-{
-    begin_with(AUTHORIZER ";User:ANONYMOUS", AUTHORIZER ";User:ANONYMOUS");
-    allow(&a, ACL_TOPIC, "t", "User:leaver");
-    link_up(FROM_A "sync.acls=true");
-    EVENTUALLY(image_acls(site_image(&b))->n == 1);
-    site_link(&b, LINK_FAILOVER, "");
-    several_rounds();
-    allow(&a, ACL_TOPIC, "t", "User:local");
-    revoke_all(&b);
-    site_kill(&b);
-    site_restart(&b);
-    site_link(&a, LINK_CREATE, FAILBACK " sync.acls=true");
-    const struct acls *acls = image_acls(site_image(&a));
-    EVENTUALLY(site_has_notice(&a, "acls", "1 ACL(s)"));
-    ck_assert_int_eq(acls->n, 1);
-    ck_assert_str_eq(acls->list->principal, "User:local");
-
-    several_rounds();
-    allow(&a, ACL_TOPIC, "t", "User:leaver");
-    several_rounds();
-    ck_assert_int_eq(acls->n, 2);
-}
-END_TEST
-
-START_TEST(test_failback_from_a_mirror__leaves_the_primary_alone)
+TEST(test_failback_from_a_mirror__leaves_the_primary_alone)
 {
     begin();
     site_link(&a, LINK_CREATE, FAILBACK);
@@ -866,7 +667,53 @@ START_TEST(test_failback_from_a_mirror__leaves_the_primary_alone)
     ck_assert_int_eq(site_produce(&a, "t", 1), KAFKA_NONE);
     EVENTUALLY(site_end(&b, "t") == 11);
 }
-END_TEST
+
+TEST(test_promotion_of_topics__outlasts_a_fault_unless_it_is_cancelled, 0, 2)
+{
+    bool cancels = _i == 1;
+    begin_with(AUTHORIZER, "");
+    site_create(&a, "two", 1);
+    allow(&a, ACL_TOPIC, "*", "User:ANONYMOUS");
+    link_up(FROM_A);
+    site_link(&b, LINK_PROMOTE, "t two");
+    revoke_all(&a);
+    allow(&a, ACL_TOPIC, "two", "User:ANONYMOUS");
+    several_rounds();
+    ck_assert(site_mirror_is(&b, "t", "faulted", "promotion stays pending"));
+    ck_assert(site_mirror_is(&b, "two", "promoting", "topic:t:"));
+    ck_assert(
+        !mirror_fetches_from(site_image(&b), &site_topic(&b, "t")->mirror));
+    if (cancels) {
+        site_link(&b, LINK_RESUME, "");
+        ck_assert_int_eq(site_topic(&b, "t")->mirror.state, MIRROR_FAULTED);
+    }
+    sim_node_crash(site_controller(&b)->node, SIM_KILL);
+    ck_assert_int_eq(site_produce(&a, "t", 2), KAFKA_NONE);
+    allow(&a, ACL_TOPIC, "t", "User:ANONYMOUS");
+    EVENTUALLY(site_end(&b, "t") == 12);
+    EVENTUALLY(site_mirror_is(&b, "t", cancels ? "mirroring" : "promoted", ""));
+}
+
+TEST(test_deleted_topic__is_not_mirrored_again_after_its_promotion)
+{
+    begin();
+    site_link(&b, LINK_PROMOTE, "t");
+    EVENTUALLY(site_mirror_is(&b, "t", "promoted", ""));
+    site_delete(&b, "t");
+    site_create(&a, "two", 1);
+    several_rounds();
+    ck_assert_ptr_nonnull(site_topic(&b, "two"));
+    ck_assert_ptr_null(site_topic(&b, "t"));
+
+    site_create(&b, "t", 1);
+    several_rounds();
+    ck_assert_int_eq(site_status(&b)->n_notices, 0);
+    ck_assert_int_eq(site_try_link(&b, LINK_REBUILD, "t"),
+                     KAFKA_POLICY_VIOLATION);
+    site_delete(&b, "t");
+    site_link(&b, LINK_UPDATE, "topics.deleted=other");
+    EVENTUALLY(site_end(&b, "t") == 10);
+}
 
 /* An environment keeps its largest table of timers, which is not a leak. */
 static void enlarge_timer_table(struct env *env, void *arg)
@@ -882,7 +729,7 @@ static void enlarge_timer_table(struct env *env, void *arg)
 }
 
 /* The broker stops at several points of the first sync round. */
-START_TEST(test_stop_during_a_round__leaves_no_memory)
+TEST(test_stop_during_a_round__leaves_no_memory, 0, 8)
 {
     site_start(&a, "a", 1, "");
     site_start(&b, "b", 1, "");
@@ -911,81 +758,128 @@ START_TEST(test_stop_during_a_round__leaves_no_memory)
     ck_assert_uint_eq(sim_node_bytes(b.units[0].node),
                       sim_node_bytes(a.units[0].node));
 }
-END_TEST
 
-int main(void)
+TEST(test_failback__copies_again_if_only_the_old_primary_compacts)
 {
-    Suite *suite = suite_create("link_sync");
-    TCase *tc = tcase_create("all");
-    tcase_set_timeout(tc, 120);
-    tcase_add_checked_fixture(tc, link_world_begin, link_world_end);
-    tcase_add_test(tc, test_new_topics_and_partitions__follow_the_patterns);
-    tcase_add_test(
-        tc,
-        test_partitions_beyond_the_limit__are_reported_and_hold_a_promotion);
-    tcase_add_test(tc, test_differing_defaults__give_a_notice_unless_excluded);
-    tcase_add_test(tc,
-                   test_schema_validation__is_not_copied_without_a_registry);
-    tcase_add_test(tc, test_settings__follow_and_filters_hold_at_creation);
-    tcase_add_test(tc,
-                   test_deleted_and_recreated_source__shows_and_can_be_rebuilt);
-    tcase_add_test(tc,
-                   test_name_collision__is_left_alone_and_holds_a_promotion);
-    tcase_add_test(tc, test_wrong_cluster__is_not_synced);
-    tcase_add_test(
-        tc, test_offsets__are_clamped_and_keep_their_epoch_across_coordinators);
-    tcase_add_loop_test(
-        tc, test_offsets__stay_listed_as_clamped_after_an_interrupted_round, 0,
-        10);
-    tcase_add_test(tc, test_offsets__follow_a_reset_but_spare_local_consumers);
-    tcase_add_test(tc, test_offsets_of_mirrors__do_not_expire_during_an_outage);
-    tcase_add_test(tc,
-                   test_acls__follow_on_request_except_those_of_the_cluster);
-    tcase_add_test(tc, test_acls__have_a_notice_after_many_about_topics);
-    tcase_add_test(tc, test_groups_that_the_source_may_hide__give_a_notice);
-    tcase_add_test(tc, test_source_without_authorizer__gives_one_notice);
-    tcase_add_test(tc, test_password__is_neither_described_nor_logged);
-    tcase_add_test(
-        tc, test_promotion__waits_for_producers_and_survives_the_controller);
-    tcase_add_test(
-        tc, test_promotion__does_not_take_an_outage_for_stopped_producers);
-    tcase_add_test(
-        tc, test_promotion_of_a_topic__waits_for_its_consumers_and_the_source);
-    tcase_add_test(
-        tc, test_failover__needs_neither_the_source_nor_the_same_controller);
-    tcase_add_loop_test(
-        tc, test_failover__is_not_overwritten_by_a_paused_controller, 0, 20);
-    tcase_add_test(tc,
-                   test_failover__rejects_offsets_that_the_link_sent_before_it);
-    tcase_add_test(tc,
-                   test_cached_producer_ids__are_dropped_with_the_first_link);
-    tcase_add_test(tc,
-                   test_failback__keeps_a_divergent_tail_and_reuses_other_logs);
-    tcase_add_test(tc, test_failback_from_a_mirror__leaves_the_primary_alone);
-    tcase_add_loop_test(
-        tc, test_promotion_of_topics__outlasts_a_fault_unless_it_is_cancelled,
-        0, 2);
-    tcase_add_test(
-        tc, test_deleted_topic__is_not_mirrored_again_after_its_promotion);
-    tcase_add_loop_test(tc, test_stop_during_a_round__leaves_no_memory, 0, 8);
-    tcase_add_test(
-        tc, test_failback__copies_again_if_only_the_old_primary_compacts);
-    tcase_add_test(
-        tc, test_restored_source__blocks_promotion_and_failback_in_place);
-    tcase_add_test(tc,
-                   test_failback__removes_only_the_grants_that_were_revoked);
-    tcase_add_test(
-        tc, test_start_offsets__are_clamped_and_written_only_after_a_change);
-    tcase_add_test(
-        tc, test_share_members__keep_their_state_and_do_not_block_a_promotion);
-    tcase_add_test(
-        tc, test_share_group_with_a_taken_name__does_not_block_a_promotion);
-    tcase_add_test(
-        tc, test_start_offsets__stop_at_a_failover_and_return_in_a_failback);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+    begin();
+    site_link(&b, LINK_FAILOVER, "");
+    EVENTUALLY(site_produce(&b, "t", 2) == KAFKA_NONE);
+    site_configure(&a, "t", "cleanup.policy", "compact");
+    site_link(&a, LINK_CREATE, FAILBACK);
+    EVENTUALLY(site_end(&a, "t") == 12);
+    ck_assert_int_eq(site_end(&a, "t.diverged-1"), 10);
+}
+
+/* The divergence must be detected although both logs end at the same offset. */
+TEST(test_restored_source__blocks_promotion_and_failback_in_place)
+{
+    begin();
+    site_kill(&a);
+    struct sim_disk_copy *disk = sim_disk_copy(a.units[0].node);
+    site_restart(&a);
+    EVENTUALLY(site_produce(&a, "t", 2) == KAFKA_NONE);
+    EVENTUALLY(site_end(&b, "t") == 12);
+    site_link(&b, LINK_PAUSE, "");
+    site_kill(&a);
+    sim_disk_restore(a.units[0].node, disk);
+    sim_disk_copy_free(disk);
+    site_restart(&a);
+    EVENTUALLY(site_produce(&a, "t", 2) == KAFKA_NONE);
+    site_link(&b, LINK_RESUME, "");
+    site_link(&b, LINK_PROMOTE, "");
+    for (int i = 0; i < b.n; i++) {
+        several_rounds();
+        sim_node_crash(b.units[i].node, SIM_KILL);
+        EVENTUALLY(site_mirror_is(&b, "t", "faulted", "other records"));
+        site_restart(&b);
+    }
+    site_link(&b, LINK_FAILOVER, "");
+    site_link(&a, LINK_CREATE, FAILBACK);
+    EVENTUALLY(site_end(&a, "t.diverged-1") == 12 && site_end(&a, "t") == 12);
+}
+
+TEST(test_failback__removes_only_the_grants_that_were_revoked)
+{
+    begin_with(AUTHORIZER ";User:ANONYMOUS", AUTHORIZER ";User:ANONYMOUS");
+    allow(&a, ACL_TOPIC, "t", "User:leaver");
+    link_up(FROM_A "sync.acls=true");
+    EVENTUALLY(image_acls(site_image(&b))->n == 1);
+    site_link(&b, LINK_FAILOVER, "");
+    several_rounds();
+    allow(&a, ACL_TOPIC, "t", "User:local");
+    revoke_all(&b);
+    site_kill(&b);
+    site_restart(&b);
+    site_link(&a, LINK_CREATE, FAILBACK " sync.acls=true");
+    const struct acls *acls = image_acls(site_image(&a));
+    EVENTUALLY(site_has_notice(&a, "acls", "1 ACL(s)"));
+    ck_assert_int_eq(acls->n, 1);
+    ck_assert_str_eq(acls->list->principal, "User:local");
+
+    several_rounds();
+    allow(&a, ACL_TOPIC, "t", "User:leaver");
+    several_rounds();
+    ck_assert_int_eq(acls->n, 2);
+}
+
+TEST(test_start_offsets__are_clamped_and_written_only_after_a_change)
+{
+    begin_queue();
+    ck_assert(try_reset(&a, 50));
+    EVENTUALLY(start_offset(&b) == 10);
+    several_rounds();
+    int64_t written = site_end(&b, "__consumer_offsets");
+    ck_assert_int_gt(written, 0);
+    several_rounds();
+    ck_assert_int_eq(site_end(&b, "__consumer_offsets"), written);
+
+    sim_node_crash(site_controller(&b)->node, SIM_KILL);
+    ck_assert(try_reset(&a, 2));
+    site_restart(&b);
+    several_rounds();
+    EVENTUALLY(start_offset(&b) == 2);
+    /* The preferred controller returns, and writes the start offset once. */
+    EVENTUALLY(site_controller(&b) == &b.units[0]);
+    several_rounds();
+    ck_assert(try_reset(&b, 7));
+    EVENTUALLY(site_has_notice(&b, "group:q", "ahead"));
+    ck_assert_int_eq(start_offset(&b), 7);
+}
+
+TEST(test_share_members__keep_their_state_and_do_not_block_a_promotion)
+{
+    begin_queue();
+    join_queue(&b);
+    ck_assert(try_reset(&a, 6));
+    join_queue(&a);
+    EVENTUALLY(site_has_notice(&b, "group:q", "has members"));
+    site_link(&b, LINK_PROMOTE, "t");
+    several_rounds();
+    several_rounds();
+    ck_assert(site_mirror_is(&b, "t", "promoted", ""));
+    ck_assert_int_eq(start_offset(&b), 4);
+}
+
+TEST(test_share_group_with_a_taken_name__does_not_block_a_promotion)
+{
+    begin();
+    site_commit(&b, "q", "t", 1, -1);
+    site_commit(&a, "g", "t", 1, -1);
+    EVENTUALLY(try_reset(&a, 4));
+    EVENTUALLY(site_has_notice(&b, "group:q", "may be skipped"));
+    site_link(&b, LINK_PROMOTE, "t");
+    EVENTUALLY(site_mirror_is(&b, "t", "promoted", ""));
+}
+
+TEST(test_start_offsets__stop_at_a_failover_and_return_in_a_failback)
+{
+    begin_queue();
+    site_link(&b, LINK_FAILOVER, "t");
+    EVENTUALLY(site_produce(&b, "t", 2) == KAFKA_NONE);
+    ck_assert(try_reset(&a, 9));
+    several_rounds();
+    ck_assert_int_eq(start_offset(&b), 4);
+    site_link(&a, LINK_CREATE, FAILBACK);
+    EVENTUALLY(start_offset(&a) == 4);
+    ck_assert_ptr_null(site_topic(&a, "t.diverged-1"));
 }

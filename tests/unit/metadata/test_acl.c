@@ -1,6 +1,5 @@
 /* Tests ACLs: authorization decisions, hosts, filters, and storage in the
  * metadata image. */
-#include <check.h>
 #include <stdio.h>
 #include <time.h>
 
@@ -12,6 +11,7 @@
 #include "metadata/limits.h"
 #include "metadata/security/roles.h"
 #include "net/api/authorizer.h"
+#include "tests/unit/support/runner/test.h"
 
 static struct acls acls;
 
@@ -93,7 +93,9 @@ static bool may(const char *line)
     return acls_decide(&acls, &q).allowed;
 }
 
-START_TEST(test_decision__table)
+TEST_CASE("acl", .timeout = 60);
+
+TEST(test_decision__table)
 {
     static const struct {
         const char *acls[6];
@@ -205,9 +207,8 @@ START_TEST(test_decision__table)
     }
     acls_clear(&acls);
 }
-END_TEST
 
-START_TEST(test_decision__without_acls)
+TEST(test_decision__without_acls)
 {
     static const char *const some[] = {"allow read topic a User:eve",
                                        "allow read topic or* User:eve", NULL};
@@ -227,80 +228,6 @@ START_TEST(test_decision__without_acls)
     ck_assert(!acls_decide(&acls, &q).allowed);
     acls_clear(&acls);
 }
-END_TEST
-
-static bool bob_reads(const char *topic, bool allow_without)
-{
-    const struct acl_question q = {.user = WIRE_STR("bob"),
-                                   .host = "::1",
-                                   .operation = ACL_READ,
-                                   .resource = ACL_TOPIC,
-                                   .name = wire_str_of(topic),
-                                   .allow_without = allow_without};
-    return acls_decide(&acls, &q).allowed;
-}
-
-START_TEST(test_diverged_topic__is_restricted_like_its_former_name)
-{
-    set((const char *[]){"allow read topic a User:alice",
-                         "allow read topic b User:bob", NULL});
-    ck_assert(!bob_reads("a.diverged-1", true));
-    ck_assert(bob_reads("b.diverged-1", true));
-    ck_assert(!bob_reads("b.diverged-1", false));
-
-    set((const char *[]){"allow read topic * User:bob",
-                         "deny read topic a User:bob", NULL});
-    ck_assert(!bob_reads("a.diverged-12", false));
-    ck_assert(!bob_reads("a.diverged-1.diverged-1", false));
-    ck_assert(bob_reads("ab.diverged-1", false));
-    ck_assert(bob_reads("a.diverged-", false));
-
-    char name[TOPIC_NAME_MAX + 1] = "", cut[sizeof name];
-    memset(name, 'x', TOPIC_NAME_MAX);
-    snprintf(cut, sizeof cut, "%.*s.diverged-77", DIVERGED_STEM_MAX, name);
-    ck_assert(bob_reads(cut, false));
-    struct acl denial = acls.list[1];
-    denial.name = name;
-    ck_assert(acls_add(&acls, &denial));
-    ck_assert(!bob_reads(cut, false));
-    acls_clear(&acls);
-}
-END_TEST
-
-START_TEST(test_any_resource)
-{
-    static const struct {
-        const char *acls[5];
-        bool allowed;
-    } table[] = {
-        {{NULL}, false},
-        {{"allow write topic a User:bob"}, true},
-        {{"allow read topic a User:bob"}, false},
-        {{"allow write group a User:bob"}, false},
-        {{"allow write topic a User:eve"}, false},
-        {{"allow all topic a* User:bob"}, true},
-        {{"allow write topic a User:bob", "deny write topic a User:bob"},
-         false},
-        {{"allow write topic a User:bob", "deny write topic * User:bob"},
-         false},
-        {{"allow write topic ab User:bob", "deny all topic a* User:*"}, false},
-        {{"allow write topic a* User:bob", "deny all topic ab* User:*"}, true},
-        {{"allow write topic a* User:bob", "deny write topic a User:*"}, true},
-        {{"allow write topic a* User:bob", "deny write topic a* User:*"},
-         false},
-        {{"allow write topic * User:bob", "deny write topic a* User:*"}, true},
-    };
-    char name[64], user[64], host[64];
-    const struct acl_question q =
-        question("write topic x bob 1.1.1.1", name, user, host);
-    for (size_t i = 0; i < sizeof table / sizeof *table; i++) {
-        set(table[i].acls);
-        ck_assert_msg(acls_allow_any(&acls, &q) == table[i].allowed, "case %zu",
-                      i);
-    }
-    acls_clear(&acls);
-}
-END_TEST
 
 /* Reference implementation that scans every ACL. */
 static bool may_slowly(const struct acl_question *q)
@@ -330,7 +257,7 @@ static void random_name(struct prng *random, char out[8])
     out[n] = '\0';
 }
 
-START_TEST(test_decision__as_one_by_one)
+TEST(test_decision__as_one_by_one)
 {
     struct prng random;
     int n_allowed = 0;
@@ -364,10 +291,9 @@ START_TEST(test_decision__as_one_by_one)
     ck_assert_int_gt(n_allowed, 1000);
     ck_assert_int_lt(n_allowed, 19000);
 }
-END_TEST
 
 /* Principals that sort around "User:*" and around each other. */
-START_TEST(test_decision__finds_its_user_among_others)
+TEST(test_decision__finds_its_user_among_others)
 {
     static const char *const principals[] = {
         "Group:a", "User",    "User:",  "User:!",        "User:*", "User:*a",
@@ -398,7 +324,6 @@ START_TEST(test_decision__finds_its_user_among_others)
         acls_clear(&acls);
     }
 }
-END_TEST
 
 /* The clock of the whole process advances only by scheduler ticks while a CPU
  * time limit is set. */
@@ -436,14 +361,84 @@ static int64_t decision_cost(int n_users)
     return least;
 }
 
-START_TEST(test_decision__cost_does_not_grow_with_other_users)
+TEST(test_decision__cost_does_not_grow_with_other_users)
 {
     int64_t few = decision_cost(20);
     ck_assert_int_lt(decision_cost(20000), 30 * few);
 }
-END_TEST
 
-START_TEST(test_super_users)
+static bool bob_reads(const char *topic, bool allow_without)
+{
+    const struct acl_question q = {.user = WIRE_STR("bob"),
+                                   .host = "::1",
+                                   .operation = ACL_READ,
+                                   .resource = ACL_TOPIC,
+                                   .name = wire_str_of(topic),
+                                   .allow_without = allow_without};
+    return acls_decide(&acls, &q).allowed;
+}
+
+TEST(test_diverged_topic__is_restricted_like_its_former_name)
+{
+    set((const char *[]){"allow read topic a User:alice",
+                         "allow read topic b User:bob", NULL});
+    ck_assert(!bob_reads("a.diverged-1", true));
+    ck_assert(bob_reads("b.diverged-1", true));
+    ck_assert(!bob_reads("b.diverged-1", false));
+
+    set((const char *[]){"allow read topic * User:bob",
+                         "deny read topic a User:bob", NULL});
+    ck_assert(!bob_reads("a.diverged-12", false));
+    ck_assert(!bob_reads("a.diverged-1.diverged-1", false));
+    ck_assert(bob_reads("ab.diverged-1", false));
+    ck_assert(bob_reads("a.diverged-", false));
+
+    char name[TOPIC_NAME_MAX + 1] = "", cut[sizeof name];
+    memset(name, 'x', TOPIC_NAME_MAX);
+    snprintf(cut, sizeof cut, "%.*s.diverged-77", DIVERGED_STEM_MAX, name);
+    ck_assert(bob_reads(cut, false));
+    struct acl denial = acls.list[1];
+    denial.name = name;
+    ck_assert(acls_add(&acls, &denial));
+    ck_assert(!bob_reads(cut, false));
+    acls_clear(&acls);
+}
+
+TEST(test_any_resource)
+{
+    static const struct {
+        const char *acls[5];
+        bool allowed;
+    } table[] = {
+        {{NULL}, false},
+        {{"allow write topic a User:bob"}, true},
+        {{"allow read topic a User:bob"}, false},
+        {{"allow write group a User:bob"}, false},
+        {{"allow write topic a User:eve"}, false},
+        {{"allow all topic a* User:bob"}, true},
+        {{"allow write topic a User:bob", "deny write topic a User:bob"},
+         false},
+        {{"allow write topic a User:bob", "deny write topic * User:bob"},
+         false},
+        {{"allow write topic ab User:bob", "deny all topic a* User:*"}, false},
+        {{"allow write topic a* User:bob", "deny all topic ab* User:*"}, true},
+        {{"allow write topic a* User:bob", "deny write topic a User:*"}, true},
+        {{"allow write topic a* User:bob", "deny write topic a* User:*"},
+         false},
+        {{"allow write topic * User:bob", "deny write topic a* User:*"}, true},
+    };
+    char name[64], user[64], host[64];
+    const struct acl_question q =
+        question("write topic x bob 1.1.1.1", name, user, host);
+    for (size_t i = 0; i < sizeof table / sizeof *table; i++) {
+        set(table[i].acls);
+        ck_assert_msg(acls_allow_any(&acls, &q) == table[i].allowed, "case %zu",
+                      i);
+    }
+    acls_clear(&acls);
+}
+
+TEST(test_super_users)
 {
     const char *users = "User:admin; User:CN=a b,O=x ;Group:eve;User:";
     ck_assert(
@@ -459,9 +454,8 @@ START_TEST(test_super_users)
         !authorizer_is_super(users, WIRE_STR("admin2"), (struct name_list){0}));
     ck_assert(!authorizer_is_super("", WIRE_STR(""), (struct name_list){0}));
 }
-END_TEST
 
-START_TEST(test_networks)
+TEST(test_networks)
 {
     static const char *const bad[] = {
         "",       "a",         "1.2.3",   "1.2.3.4/", "1.2.3.4/33",
@@ -475,7 +469,6 @@ START_TEST(test_networks)
     ck_assert(acl_network_read("1.2.3.4/32", &n));
     ck_assert_uint_eq(n.bits, 128);
 }
-END_TEST
 
 static int taken(struct acl_filter f)
 {
@@ -486,7 +479,7 @@ static int taken(struct acl_filter f)
     return n;
 }
 
-START_TEST(test_filters)
+TEST(test_filters)
 {
     static const char *const lines[] = {"allow read topic orders User:bob",
                                         "deny write topic or* User:eve",
@@ -520,7 +513,6 @@ START_TEST(test_filters)
     ck_assert_int_eq(taken(f), 0);
     acls_clear(&acls);
 }
-END_TEST
 
 /* ---- many ACLs ----------------------------------------------------------- */
 static struct arena texts;
@@ -585,7 +577,7 @@ static void check_random_filter(void)
     buffer_free(&expected);
 }
 
-START_TEST(test_many__are_changed_and_selected_as_one_by_one)
+TEST(test_many__are_changed_and_selected_as_one_by_one)
 {
     struct acls model = {0};
     acls_clear(&acls);
@@ -615,14 +607,13 @@ START_TEST(test_many__are_changed_and_selected_as_one_by_one)
     acls_clear(&acls);
     arena_free(&texts);
 }
-END_TEST
 
 static struct acl numbered_member(int i)
 {
     return role_membership("r", arena_printf(&texts, "User:u%05d", i), &texts);
 }
 
-START_TEST(test_many__fill_the_set_in_order_and_are_found_without_a_scan)
+TEST(test_many__fill_the_set_in_order_and_are_found_without_a_scan)
 {
     static const int8_t patterns[] = {ACL_LITERAL, ACL_PATTERN_ANY, ACL_MATCH};
     const int n = LIMIT_ACLS + 2;
@@ -646,7 +637,6 @@ START_TEST(test_many__fill_the_set_in_order_and_are_found_without_a_scan)
     acls_clear(&acls);
     arena_free(&texts);
 }
-END_TEST
 
 /* ---- in the metadata ----------------------------------------------------- */
 static struct image *image;
@@ -702,7 +692,7 @@ static void copy_record(void *arg, const uint8_t *record, size_t size)
         ERR_OK);
 }
 
-START_TEST(test_metadata__keep_them)
+TEST(test_metadata__keep_them)
 {
     const char *line = "allow read topic orders User:bob";
     image = image_new();
@@ -729,9 +719,8 @@ START_TEST(test_metadata__keep_them)
     ck_assert_str_eq(image_acls(image)->list[0].name, "g");
     image_free(image);
 }
-END_TEST
 
-START_TEST(test_metadata__applies_the_records_of_a_batch_in_order)
+TEST(test_metadata__applies_the_records_of_a_batch_in_order)
 {
     const struct acl a = numbered_member(1), b = numbered_member(2);
     struct buffer batch = {0};
@@ -749,7 +738,6 @@ START_TEST(test_metadata__applies_the_records_of_a_batch_in_order)
     image_free(image);
     arena_free(&texts);
 }
-END_TEST
 
 static void apply_members(int first, int n, bool there)
 {
@@ -781,38 +769,8 @@ static int64_t part_cost(int n_others)
     return least;
 }
 
-START_TEST(test_metadata__a_batch_moves_the_other_acls_only_once)
+TEST(test_metadata__a_batch_moves_the_other_acls_only_once)
 {
     int64_t few = part_cost(200);
     ck_assert_int_lt(part_cost(LIMIT_ACLS - LIMIT_METADATA_PART), 8 * few);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("acl");
-    TCase *t = tcase_create("acl");
-    tcase_add_test(t, test_decision__table);
-    tcase_add_test(t, test_decision__without_acls);
-    tcase_add_test(t, test_decision__as_one_by_one);
-    tcase_add_test(t, test_decision__finds_its_user_among_others);
-    tcase_add_test(t, test_decision__cost_does_not_grow_with_other_users);
-    tcase_add_test(t, test_diverged_topic__is_restricted_like_its_former_name);
-    tcase_add_test(t, test_any_resource);
-    tcase_add_test(t, test_super_users);
-    tcase_add_test(t, test_networks);
-    tcase_add_test(t, test_filters);
-    tcase_add_test(t, test_many__are_changed_and_selected_as_one_by_one);
-    tcase_add_test(
-        t, test_many__fill_the_set_in_order_and_are_found_without_a_scan);
-    tcase_add_test(t, test_metadata__keep_them);
-    tcase_add_test(t, test_metadata__applies_the_records_of_a_batch_in_order);
-    tcase_add_test(t, test_metadata__a_batch_moves_the_other_acls_only_once);
-    tcase_set_timeout(t, 60);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? 0 : 1;
 }

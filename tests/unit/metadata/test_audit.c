@@ -1,6 +1,5 @@
 /* The audit log: the events that the controller writes, and those that the
  * metadata keeps. */
-#include <check.h>
 #include <stdio.h>
 #include <string.h>
 #include <utlist.h>
@@ -9,6 +8,7 @@
 #include "metadata/controller/decide.h"
 #include "metadata/image/record.h"
 #include "metadata/limits.h"
+#include "tests/unit/support/runner/test.h"
 
 #define WHEN 1767225600123
 
@@ -132,7 +132,9 @@ static void configure(struct metadata_config_change what, const char *name,
                   d.answer.results[0].message);
 }
 
-START_TEST(test_topics)
+TEST_CASE("audit", .timeout = 60, .setup = setup, .teardown = teardown);
+
+TEST(test_topics)
 {
     create("orders");
     ck_assert_str_eq(told(),
@@ -162,9 +164,8 @@ START_TEST(test_topics)
     run(c);
     ck_assert_str_eq(told(), "delete topic:orders \n");
 }
-END_TEST
 
-START_TEST(test_settings)
+TEST(test_settings)
 {
     configure((struct metadata_config_change){.node = -1}, "log.retention.ms",
               "5000");
@@ -179,10 +180,9 @@ START_TEST(test_settings)
               "producer_byte_rate", "1024");
     ck_assert_str_eq(told(), "set quota:user=bob producer_byte_rate=1024\n");
 }
-END_TEST
 
 /* A credential's event names its user, but contains no secret. */
-START_TEST(test_secrets__are_not_told)
+TEST(test_secrets__are_not_told)
 {
     const struct audit_event *e;
     configure((struct metadata_config_change){.resource = "bob",
@@ -202,9 +202,8 @@ START_TEST(test_secrets__are_not_told)
         ck_assert_ptr_null(strstr(e->texts.detail, "hush"));
     }
 }
-END_TEST
 
-START_TEST(test_acls)
+TEST(test_acls)
 {
     char name[] = "shop-", user[] = "User:bob", host[] = "*";
     struct metadata_acl_change acl = {.there = true,
@@ -227,9 +226,8 @@ START_TEST(test_acls)
     ck_assert_str_eq(told(),
                      "remove-acl topic:shop-* allow User:bob write from *\n");
 }
-END_TEST
 
-START_TEST(test_memberships__are_shown_as_roles)
+TEST(test_memberships__are_shown_as_roles)
 {
     struct arena arena = {0};
     struct audit_texts t = {"alice", NULL, "remove-acl", "user:Role:billing",
@@ -245,9 +243,8 @@ START_TEST(test_memberships__are_shown_as_roles)
     ck_assert_str_eq(audit_name_roles(t, &arena).action, "remove-acl");
     arena_free(&arena);
 }
-END_TEST
 
-START_TEST(test_brokers)
+TEST(test_brokers)
 {
     char host[] = "h", peer[] = "10.0.0.9:9095";
     struct change c = {.kind = CHANGE_REGISTER,
@@ -268,10 +265,9 @@ START_TEST(test_brokers)
     run(c);
     ck_assert_str_eq(told(), "unregister broker:3 \n");
 }
-END_TEST
 
 /* A rejected or validate-only request has no event. */
-START_TEST(test_no_change)
+TEST(test_no_change)
 {
     create("orders");
     int n = image_audit(image)->n;
@@ -286,11 +282,10 @@ START_TEST(test_no_change)
     ck_assert_int_eq(d.answer.results[0].error, KAFKA_NONE);
     ck_assert_int_eq(image_audit(image)->n, n);
 }
-END_TEST
 
 /* No audit records are written below LEVEL_AUDIT, because older releases would
  * not understand them. */
-START_TEST(test_older_level)
+TEST(test_older_level)
 {
     image_free(image);
     image = image_new();
@@ -300,10 +295,9 @@ START_TEST(test_older_level)
     ck_assert_uint_gt(d.records.size, 0);
     ck_assert_int_eq(image_audit(image)->n, 0);
 }
-END_TEST
 
 /* A truncated name is still valid UTF-8. */
-START_TEST(test_long_texts)
+TEST(test_long_texts)
 {
     char name[ACL_TEXT_MAX + 1], user[] = "User:bob", host[] = "*";
     for (size_t i = 0; i + 2 <= ACL_TEXT_MAX; i += 2) {
@@ -326,7 +320,6 @@ START_TEST(test_long_texts)
     ck_assert_uint_le(n, LIMIT_AUDIT_TEXT);
     ck_assert_uint_eq((n - head) % 2, 0);
 }
-END_TEST
 
 static void collect(void *arg, const uint8_t *record, size_t size)
 {
@@ -352,7 +345,7 @@ static void check_same(const struct audit *a, const struct audit *b)
 }
 
 /* The latest events are always kept, also in a snapshot. */
-START_TEST(test_history__is_bounded_and_kept)
+TEST(test_history__is_bounded_and_kept)
 {
     const struct metadata_config_change all = {.node = -1};
     for (int i = 0; i < LIMIT_AUDIT_EVENTS + 10; i++) {
@@ -375,10 +368,9 @@ START_TEST(test_history__is_bounded_and_kept)
     check_same(audit, image_audit(copy));
     image_free(copy);
 }
-END_TEST
 
 /* The user's identity reaches the controller on any broker. */
-START_TEST(test_change__tells_who)
+TEST(test_change__tells_who)
 {
     struct buffer b = {0};
     struct change out, c = by_alice(CHANGE_UNREGISTER, 0);
@@ -399,7 +391,6 @@ START_TEST(test_change__tells_who)
     }
     buffer_free(&b);
 }
-END_TEST
 
 static void report_trim(const char *user, const char *resource,
                         const char *detail)
@@ -422,7 +413,7 @@ static int n_reports_of(const char *resource)
     return n;
 }
 
-START_TEST(test_reported__reach_the_controller)
+TEST(test_reported__reach_the_controller)
 {
     const struct metadata_audit_event event = {
         WHEN - 5, {"alice", "10.0.0.7", "trim", "topic:a", "0<7"}};
@@ -442,9 +433,17 @@ START_TEST(test_reported__reach_the_controller)
     ck_assert_str_eq(e->texts.address, "10.0.0.7");
     ck_assert_int_eq(e->at_ms, WHEN - 5); /* the time of the action */
 }
-END_TEST
 
-START_TEST(test_reported__the_last_backup_is_never_evicted)
+TEST(test_reported__not_at_an_older_level)
+{
+    image_free(image);
+    image = image_new();
+    put_level(LEVEL_AUDIT - 1);
+    report_trim("alice", "topic:a", "0<7");
+    ck_assert_uint_eq(d.records.size, 0);
+}
+
+TEST(test_reported__the_last_backup_is_never_evicted)
 {
     struct audit audit = {0};
     struct audit_texts texts = {NULL, NULL, "backup-done", "cluster", ""};
@@ -459,21 +458,10 @@ START_TEST(test_reported__the_last_backup_is_never_evicted)
     audit_clear(&audit);
     ck_assert_ptr_null(audit.last_backup);
 }
-END_TEST
-
-START_TEST(test_reported__not_at_an_older_level)
-{
-    image_free(image);
-    image = image_new();
-    put_level(LEVEL_AUDIT - 1);
-    report_trim("alice", "topic:a", "0<7");
-    ck_assert_uint_eq(d.records.size, 0);
-}
-END_TEST
 
 /* The history is bounded by the number of events if their details are short,
  * and by bytes if they are long. */
-START_TEST(test_reported__a_flood_evicts_only_itself)
+TEST(test_reported__a_flood_evicts_only_itself, 0, 2)
 {
     char topic[32], detail[LIMIT_AUDIT_TEXT] = "0<1";
     memset(detail, 'x', _i == 0 ? 1 : sizeof detail - 1);
@@ -494,7 +482,6 @@ START_TEST(test_reported__a_flood_evicts_only_itself)
     ck_assert_int_eq(n_reports_of("topic:made"), 1);
     ck_assert_int_eq(n_reports_of(topic), 1);
 }
-END_TEST
 
 /* One event of each class, and the part of its resource that floods vary. */
 static const struct audit_texts of_each_class[] = {
@@ -528,7 +515,7 @@ static void flood(struct audit_texts texts, int width)
 }
 
 /* Short names reach the limit on events, and long names the limit on bytes. */
-START_TEST(test_classes__a_flood_spares_the_others)
+TEST(test_classes__a_flood_spares_the_others, 0, 2 * N_CLASSES)
 {
     int flooding = _i % N_CLASSES;
     const struct audit_texts acl = {"alice", "10.0.0.7", "remove-acl",
@@ -550,11 +537,10 @@ START_TEST(test_classes__a_flood_spares_the_others)
         ck_assert_int_eq(n_reports_of(resource), i != flooding);
     }
 }
-END_TEST
 
 /* With every class full, the log is still in order and within the limits that
  * earlier releases apply to a snapshot. */
-START_TEST(test_classes__all_full)
+TEST(test_classes__all_full)
 {
     const struct audit *audit = image_audit(image);
     for (int i = 0; i < N_CLASSES; i++) {
@@ -576,10 +562,9 @@ START_TEST(test_classes__all_full)
     flood(of_each_class[4], 1);
     ck_assert_int_eq(n_reports_of("user:3100"), 1);
 }
-END_TEST
 
 /* A failback must not take a grant whose event was evicted for an old one. */
-START_TEST(test_classes__since_when_acl_events_are_complete)
+TEST(test_classes__since_when_acl_events_are_complete)
 {
     const struct audit *audit = image_audit(image);
     const struct audit_texts acl = {"alice", "10.0.0.7", "add-acl",
@@ -592,9 +577,8 @@ START_TEST(test_classes__since_when_acl_events_are_complete)
     ck_assert_int_eq(audit_acls_complete_since(audit),
                      audit->list->next->at_ms);
 }
-END_TEST
 
-START_TEST(test_quote)
+TEST(test_quote)
 {
     char out[AUDIT_QUOTED];
     audit_quote("a\n\"b c", 6, out);
@@ -603,39 +587,4 @@ START_TEST(test_quote)
     memset(text, 'x', sizeof text);
     audit_quote(text, sizeof text, out);
     ck_assert_uint_eq(strlen(out), AUDIT_QUOTED - 1);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("audit");
-    TCase *t = tcase_create("audit");
-    tcase_add_checked_fixture(t, setup, teardown);
-    tcase_set_timeout(t, 60);
-    tcase_add_test(t, test_topics);
-    tcase_add_test(t, test_settings);
-    tcase_add_test(t, test_secrets__are_not_told);
-    tcase_add_test(t, test_acls);
-    tcase_add_test(t, test_memberships__are_shown_as_roles);
-    tcase_add_test(t, test_brokers);
-    tcase_add_test(t, test_no_change);
-    tcase_add_test(t, test_older_level);
-    tcase_add_test(t, test_long_texts);
-    tcase_add_test(t, test_history__is_bounded_and_kept);
-    tcase_add_test(t, test_change__tells_who);
-    tcase_add_test(t, test_reported__reach_the_controller);
-    tcase_add_test(t, test_reported__not_at_an_older_level);
-    tcase_add_test(t, test_reported__the_last_backup_is_never_evicted);
-    tcase_add_loop_test(t, test_reported__a_flood_evicts_only_itself, 0, 2);
-    tcase_add_loop_test(t, test_classes__a_flood_spares_the_others, 0,
-                        2 * N_CLASSES);
-    tcase_add_test(t, test_classes__all_full);
-    tcase_add_test(t, test_classes__since_when_acl_events_are_complete);
-    tcase_add_test(t, test_quote);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_ENV);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed != 0;
 }

@@ -1,10 +1,9 @@
 /* The users of bootstrap.users.file exist before a cluster accepts clients,
  * wherever its first start was interrupted. */
-#include <check.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "broker/shard/shard.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/unit_broker.h"
 
 static struct sim *sim;
@@ -46,7 +45,9 @@ static bool has(const char *user, const char *key)
                                  CONFIG_USER, user, key) != NULL;
 }
 
-START_TEST(test_power_is_lost_at_every_step)
+TEST_CASE("bootstrap_users", .timeout = 120);
+
+TEST(test_power_is_lost_at_every_step, 1, 11)
 {
     bool was_ready = false;
     for (int steps = 1; !was_ready; steps++) {
@@ -61,9 +62,8 @@ START_TEST(test_power_is_lost_at_every_step)
         sim_free(sim);
     }
 }
-END_TEST
 
-START_TEST(test_the_file_counts_once)
+TEST(test_the_file_counts_once)
 {
     char others[] = "eve=apple\n", broken[] = "eve\n";
     begin(1);
@@ -75,20 +75,4 @@ START_TEST(test_the_file_counts_once)
     lose_power();
     ck_assert(has("admin", "SCRAM-SHA-256") && !has("eve", "SCRAM-SHA-256"));
     sim_free(sim);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("bootstrap_users");
-    TCase *t = tcase_create("bootstrap_users");
-    tcase_set_timeout(t, 120);
-    tcase_add_loop_test(t, test_power_is_lost_at_every_step, 1, 11);
-    tcase_add_test(t, test_the_file_counts_once);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

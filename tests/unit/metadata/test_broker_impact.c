@@ -1,9 +1,9 @@
 /* What a drain or a lost disk does to the partitions of one broker. */
-#include <check.h>
 #include <stdio.h>
 
 #include "metadata/image/record.h"
 #include "metadata/placement/broker_impact.h"
+#include "tests/unit/support/runner/test.h"
 
 #define N_BROKERS 4
 #define PARTITIONS_MAX 200
@@ -118,7 +118,9 @@ static void run(struct impact_walk w)
     }
 }
 
-START_TEST(test_impact__a_disk_is_needed_without_a_majority_in_sync)
+TEST_CASE("broker_impact", .setup = setup, .teardown = teardown);
+
+TEST(test_impact__a_disk_is_needed_without_a_majority_in_sync)
 {
     create('a', 1, 1);
     create('b', 1, 2);
@@ -139,9 +141,8 @@ START_TEST(test_impact__a_disk_is_needed_without_a_majority_in_sync)
     run(walk_of(1, false));
     ck_assert_int_eq(seen[2].disk_loss, DISK_LOSS_MAJORITY);
 }
-END_TEST
 
-START_TEST(test_impact__the_next_leader_is_in_sync)
+TEST(test_impact__the_next_leader_is_in_sync)
 {
     create('a', 1, 3);
     lagging = 1u << 2;
@@ -152,7 +153,6 @@ START_TEST(test_impact__the_next_leader_is_in_sync)
     run(walk_of(1, false));
     ck_assert_int_eq(seen[0].next_leader, -1);
 }
-END_TEST
 
 static struct placement_disk small_disk(void *arg, node_id node)
 {
@@ -166,7 +166,7 @@ static int64_t size_of(void *arg, const char *topic, int32_t index)
     return 400;
 }
 
-START_TEST(test_impact__replicas_move_while_there_is_space)
+TEST(test_impact__replicas_move_while_there_is_space)
 {
     create('a', PARTITIONS_MAX, 3);
     struct impact_walk w = walk_of(3, true);
@@ -181,11 +181,10 @@ START_TEST(test_impact__replicas_move_while_there_is_space)
         ck_assert(placement_holds(&seen[i].to, 4) == (i < 2));
     }
 }
-END_TEST
 
 /* A topic appears before each of the steps in turn, and so misses some counts.
  */
-START_TEST(test_impact__the_image_may_change_between_steps)
+TEST(test_impact__the_image_may_change_between_steps, 0, 5)
 {
     create('a', 1, 2);
     struct impact_walk w = walk_of(1, true);
@@ -199,23 +198,4 @@ START_TEST(test_impact__the_image_may_change_between_steps)
         ck_assert_int_eq(seen[i].move_obstacle, OBSTACLE_NONE);
         ck_assert(!placement_holds(&seen[i].to, 1));
     }
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("broker_impact");
-    TCase *c = tcase_create("broker_impact");
-    tcase_add_checked_fixture(c, setup, teardown);
-    tcase_add_test(c, test_impact__a_disk_is_needed_without_a_majority_in_sync);
-    tcase_add_test(c, test_impact__the_next_leader_is_in_sync);
-    tcase_add_test(c, test_impact__replicas_move_while_there_is_space);
-    tcase_add_loop_test(c, test_impact__the_image_may_change_between_steps, 0,
-                        5);
-    suite_add_tcase(s, c);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? 0 : 1;
 }

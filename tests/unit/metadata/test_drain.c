@@ -1,7 +1,6 @@
 /* Draining brokers: which replicas move, where, how many at a time, and when a
  * broker is unregistered. The test stands in for the Raft groups, and decides
  * when a move finishes. */
-#include <check.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -13,6 +12,7 @@
 #include "metadata/disks/disk_report.h"
 #include "metadata/placement/drain.h"
 #include "metadata/image/record.h"
+#include "tests/unit/support/runner/test.h"
 
 #define N_BROKERS 7
 #define N_TOPICS 4
@@ -263,9 +263,11 @@ static void check_spread(int n_racks, unsigned left)
     }
 }
 
+TEST_CASE("drain", .timeout = 60, .setup = setup, .teardown = teardown);
+
 /* Two brokers of seven leave, one after the other or together, in any number of
  * racks. */
-START_TEST(test_drain__spreads_over_racks)
+TEST(test_drain__spreads_over_racks)
 {
     for (uint64_t seed = 1; seed <= 60; seed++) {
         int n_racks = 1 + (int)(seed % 4);
@@ -295,9 +297,8 @@ START_TEST(test_drain__spreads_over_racks)
         check_spread(n_racks, 1u << a | 1u << b);
     }
 }
-END_TEST
 
-START_TEST(test_drain__is_even_within_a_topic)
+TEST(test_drain__is_even_within_a_topic)
 {
     make_brokers(6, 0);
     ck_assert_int_eq(create("a", 60, 3), KAFKA_NONE);
@@ -317,10 +318,9 @@ START_TEST(test_drain__is_even_within_a_topic)
         ck_assert_int_le(leads[node], 13);
     }
 }
-END_TEST
 
 /* Three replicas on three brokers have no destination until a fourth joins. */
-START_TEST(test_drain__waits_for_a_broker)
+TEST(test_drain__waits_for_a_broker)
 {
     make_brokers(3, 0);
     ck_assert_int_eq(create("a", 4, 3), KAFKA_NONE);
@@ -335,10 +335,9 @@ START_TEST(test_drain__waits_for_a_broker)
     ck_assert_int_eq(replicas_on(2, NULL), 0);
     ck_assert_int_eq(replicas_on(4, NULL), 4);
 }
-END_TEST
 
 /* A partition that cannot move does not block the others. */
-START_TEST(test_drain__passes_what_stands_still)
+TEST(test_drain__passes_what_stands_still)
 {
     make_brokers(4, 0);
     ck_assert_int_eq(create("dead", 2 * LIMIT_LARGE_MOVES, 1), KAFKA_NONE);
@@ -354,7 +353,6 @@ START_TEST(test_drain__passes_what_stands_still)
     ck_assert_int_eq(replicas_on(4, NULL), alone);
     ck_assert_ptr_nonnull(image_broker(image, 4));
 }
-END_TEST
 
 static void set_live(node_id node, bool live)
 {
@@ -384,7 +382,7 @@ static int on_their_way_to(node_id node)
 
 /* If a destination dies, another broker is chosen. Replicas also move on from a
  * destination that is then drained. */
-START_TEST(test_drain__finds_another_heir)
+TEST(test_drain__finds_another_heir)
 {
     make_brokers(5, 0);
     ck_assert_int_eq(create("a", 3 * LIMIT_LARGE_MOVES, 2), KAFKA_NONE);
@@ -410,7 +408,6 @@ START_TEST(test_drain__finds_another_heir)
     drain_all();
     ck_assert_int_eq(replicas_on(1, NULL) + replicas_on(3, NULL), 0);
 }
-END_TEST
 
 /* The broker lists `n` replicas of the topic, all of this size. */
 static void report_sizes(node_id node, const struct uuid *topic, int n,
@@ -444,7 +441,7 @@ static const struct {
              {1, 200, false, LIMIT_LARGE_MOVES},
              {3, 4 * MIB, true, 128}};
 
-START_TEST(test_drain__is_bounded_by_bytes)
+TEST(test_drain__is_bounded_by_bytes, 0, sizeof sized / sizeof *sized)
 {
     const int n = LIMIT_SMALL_MOVES + 10;
     const struct uuid other = {{1}};
@@ -461,9 +458,8 @@ START_TEST(test_drain__is_bounded_by_bytes)
     ck_assert(!drain());
     ck_assert_int_eq(n_moves(), sized[_i].moves);
 }
-END_TEST
 
-START_TEST(test_drain__forgets_a_broker_that_is_down_and_empty)
+TEST(test_drain__forgets_a_broker_that_is_down_and_empty)
 {
     make_brokers(4, 0);
     ck_assert_int_eq(create("a", 8, 3), KAFKA_NONE);
@@ -485,11 +481,10 @@ START_TEST(test_drain__forgets_a_broker_that_is_down_and_empty)
     ck_assert(!image_is_removed(image, 4));
     ck_assert_int_eq(set(4, DRAIN_KEY, NULL), KAFKA_INVALID_REQUEST);
 }
-END_TEST
 
 /* Kafka's tool unregisters a broker that still has replicas. Those replicas are
  * replaced too when their partitions move for another reason. */
-START_TEST(test_drain__replaces_who_is_unknown)
+TEST(test_drain__replaces_who_is_unknown)
 {
     struct buffer b = {0};
     make_brokers(5, 0);
@@ -507,9 +502,101 @@ START_TEST(test_drain__replaces_who_is_unknown)
         ck_assert_int_eq(a->partitions[i].n_replicas, 3);
     }
 }
-END_TEST
 
-START_TEST(test_cordon__keeps_replicas_away)
+/* Two new brokers get their share of the replicas, a few moves at a time, and
+ * then balancing ends. */
+TEST(test_balance__ends_by_itself)
+{
+    make_brokers(4, 0);
+    ck_assert_int_eq(create("a", 48, 3), KAFKA_NONE);
+    ck_assert_int_eq(create("b", 6, 2), KAFKA_NONE);
+    make_brokers(6, 0);
+    ck_assert(!drain());
+    ck_assert_int_eq(set(2, BALANCE_KEY, "once"), KAFKA_INVALID_REQUEST);
+    ck_assert_int_eq(set(-1, BALANCE_KEY, "once"), KAFKA_NONE);
+    int moved = drain_all();
+    ck_assert(!image_is_balancing(image));
+    ck_assert_int_ge(moved, 24); /* some moves replace two replicas */
+    ck_assert_int_le(moved, 48 + 4);
+    for (node_id node = 1; node <= 6; node++) {
+        ck_assert_int_eq(replicas_on(node, image_topic(image, "a", 1)), 24);
+        ck_assert_int_eq(replicas_on(node, image_topic(image, "b", 1)), 2);
+    }
+    ck_assert_int_eq(set(-1, BALANCE_KEY, "once"), KAFKA_NONE);
+    ck_assert_int_eq(drain_all(), 0);
+    ck_assert(!image_is_balancing(image));
+}
+
+/* A dead broker's replicas are recreated, unless they have no majority. The
+ * broker stays registered, and gets nothing back automatically. */
+TEST(test_upkeep__repairs)
+{
+    make_brokers(5, 0);
+    ck_assert_int_eq(create("a", 20, 3), KAFKA_NONE);
+    ck_assert_int_eq(create("one", 10, 1), KAFKA_NONE);
+    int alone = replicas_on(4, image_topic(image, "one", 3));
+    set_live(4, false);
+    /* Broker 4 is down but not yet declared dead, so nothing moves. */
+    ck_assert(!drain());
+    dead = 1u << 4;
+    paused = true;
+    ck_assert(!drain());
+    paused = false;
+    ck_assert_int_eq(drain_all(), 12);
+    ck_assert_int_eq(replicas_on(4, NULL), alone);
+    ck_assert_ptr_nonnull(image_broker(image, 4));
+    dead = 0;
+    set_live(4, true);
+    ck_assert(!drain());
+    evens = true;
+    ck_assert_int_gt(drain_all(), 0);
+    ck_assert_int_eq(replicas_on(4, image_topic(image, "a", 1)), 12);
+    ck_assert(!drain());
+}
+
+/* No broker is left for a third replica. */
+TEST(test_upkeep__needs_another_broker)
+{
+    make_brokers(3, 0);
+    ck_assert_int_eq(create("a", 4, 3), KAFKA_NONE);
+    set_live(2, false);
+    dead = 1u << 2;
+    ck_assert(!drain());
+    ck_assert_int_eq(replicas_on(2, NULL), 4);
+}
+
+/* During a move, the first partition has an extra replica, which must not
+ * change the replication factor of new partitions. */
+TEST(test_drain__new_partitions_have_the_factor_of_the_topic)
+{
+    struct buffer b = {0};
+    const struct image_move *const *moves;
+    make_brokers(4, 0);
+    ck_assert_int_eq(create("t", 1, 3), KAFKA_NONE);
+    struct image_partition p = image_topic(image, "t", 1)->partitions[0];
+    ck_assert_int_eq(set(p.replicas[0].node, DRAIN_KEY, "replicas"),
+                     KAFKA_NONE);
+    ck_assert(drain() && image_moves(image, &moves) == 1);
+    for (int i = 0; i < moves[0]->n_target; i++) {
+        if (replicas_on(moves[0]->target[i].node, NULL) == 0) {
+            p.replicas[p.n_replicas++] = moves[0]->target[i];
+        }
+    }
+    p.members_term = 1;
+    p.members_index++;
+    record_batch_begin(&b);
+    record_put_members(&b, &moves[0]->id, &p);
+    apply(&b);
+    buffer_free(&b);
+    ck_assert_int_eq(image_topic(image, "t", 1)->partitions[0].n_replicas, 4);
+    const struct metadata_more_partitions more = {.name = "t", .count = 2};
+    const struct change grow = {
+        .kind = CHANGE_CREATE_PARTITIONS, .n = 1, .u.more = &more};
+    ck_assert_int_eq(decide(&grow), KAFKA_NONE);
+    ck_assert_int_eq(image_topic(image, "t", 1)->partitions[1].n_replicas, 3);
+}
+
+TEST(test_cordon__keeps_replicas_away)
 {
     const node_id to_4[] = {4, 1}, stays[] = {1, 2};
     make_brokers(4, 0);
@@ -540,130 +627,4 @@ START_TEST(test_cordon__keeps_replicas_away)
     ck_assert_int_eq(set(2, CORDON_KEY, "*"), KAFKA_NONE);
     ck_assert_int_eq(set(3, CORDON_KEY, "*"), KAFKA_NONE);
     ck_assert_int_eq(create("late", 1, 1), KAFKA_INVALID_REPLICATION_FACTOR);
-}
-END_TEST
-
-/* During a move, the first partition has an extra replica, which must not
- * change the replication factor of new partitions. */
-START_TEST(test_drain__new_partitions_have_the_factor_of_the_topic)
-{
-    struct buffer b = {0};
-    const struct image_move *const *moves;
-    make_brokers(4, 0);
-    ck_assert_int_eq(create("t", 1, 3), KAFKA_NONE);
-    struct image_partition p = image_topic(image, "t", 1)->partitions[0];
-    ck_assert_int_eq(set(p.replicas[0].node, DRAIN_KEY, "replicas"),
-                     KAFKA_NONE);
-    ck_assert(drain() && image_moves(image, &moves) == 1);
-    for (int i = 0; i < moves[0]->n_target; i++) {
-        if (replicas_on(moves[0]->target[i].node, NULL) == 0) {
-            p.replicas[p.n_replicas++] = moves[0]->target[i];
-        }
-    }
-    p.members_term = 1;
-    p.members_index++;
-    record_batch_begin(&b);
-    record_put_members(&b, &moves[0]->id, &p);
-    apply(&b);
-    buffer_free(&b);
-    ck_assert_int_eq(image_topic(image, "t", 1)->partitions[0].n_replicas, 4);
-    const struct metadata_more_partitions more = {.name = "t", .count = 2};
-    const struct change grow = {
-        .kind = CHANGE_CREATE_PARTITIONS, .n = 1, .u.more = &more};
-    ck_assert_int_eq(decide(&grow), KAFKA_NONE);
-    ck_assert_int_eq(image_topic(image, "t", 1)->partitions[1].n_replicas, 3);
-}
-END_TEST
-
-/* Two new brokers get their share of the replicas, a few moves at a time, and
- * then balancing ends. */
-START_TEST(test_balance__ends_by_itself)
-{
-    make_brokers(4, 0);
-    ck_assert_int_eq(create("a", 48, 3), KAFKA_NONE);
-    ck_assert_int_eq(create("b", 6, 2), KAFKA_NONE);
-    make_brokers(6, 0);
-    ck_assert(!drain());
-    ck_assert_int_eq(set(2, BALANCE_KEY, "once"), KAFKA_INVALID_REQUEST);
-    ck_assert_int_eq(set(-1, BALANCE_KEY, "once"), KAFKA_NONE);
-    int moved = drain_all();
-    ck_assert(!image_is_balancing(image));
-    ck_assert_int_ge(moved, 24); /* some moves replace two replicas */
-    ck_assert_int_le(moved, 48 + 4);
-    for (node_id node = 1; node <= 6; node++) {
-        ck_assert_int_eq(replicas_on(node, image_topic(image, "a", 1)), 24);
-        ck_assert_int_eq(replicas_on(node, image_topic(image, "b", 1)), 2);
-    }
-    ck_assert_int_eq(set(-1, BALANCE_KEY, "once"), KAFKA_NONE);
-    ck_assert_int_eq(drain_all(), 0);
-    ck_assert(!image_is_balancing(image));
-}
-END_TEST
-
-/* A dead broker's replicas are recreated, unless they have no majority. The
- * broker stays registered, and gets nothing back automatically. */
-START_TEST(test_upkeep__repairs)
-{
-    make_brokers(5, 0);
-    ck_assert_int_eq(create("a", 20, 3), KAFKA_NONE);
-    ck_assert_int_eq(create("one", 10, 1), KAFKA_NONE);
-    int alone = replicas_on(4, image_topic(image, "one", 3));
-    set_live(4, false);
-    /* Broker 4 is down but not yet declared dead, so nothing moves. */
-    ck_assert(!drain());
-    dead = 1u << 4;
-    paused = true;
-    ck_assert(!drain());
-    paused = false;
-    ck_assert_int_eq(drain_all(), 12);
-    ck_assert_int_eq(replicas_on(4, NULL), alone);
-    ck_assert_ptr_nonnull(image_broker(image, 4));
-    dead = 0;
-    set_live(4, true);
-    ck_assert(!drain());
-    evens = true;
-    ck_assert_int_gt(drain_all(), 0);
-    ck_assert_int_eq(replicas_on(4, image_topic(image, "a", 1)), 12);
-    ck_assert(!drain());
-}
-END_TEST
-
-/* No broker is left for a third replica. */
-START_TEST(test_upkeep__needs_another_broker)
-{
-    make_brokers(3, 0);
-    ck_assert_int_eq(create("a", 4, 3), KAFKA_NONE);
-    set_live(2, false);
-    dead = 1u << 2;
-    ck_assert(!drain());
-    ck_assert_int_eq(replicas_on(2, NULL), 4);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("drain");
-    TCase *c = tcase_create("drain");
-    tcase_add_checked_fixture(c, setup, teardown);
-    tcase_set_timeout(c, 60);
-    tcase_add_test(c, test_drain__spreads_over_racks);
-    tcase_add_test(c, test_drain__is_even_within_a_topic);
-    tcase_add_test(c, test_drain__waits_for_a_broker);
-    tcase_add_test(c, test_drain__passes_what_stands_still);
-    tcase_add_test(c, test_drain__finds_another_heir);
-    tcase_add_loop_test(c, test_drain__is_bounded_by_bytes, 0,
-                        sizeof sized / sizeof *sized);
-    tcase_add_test(c, test_drain__forgets_a_broker_that_is_down_and_empty);
-    tcase_add_test(c, test_drain__replaces_who_is_unknown);
-    tcase_add_test(c, test_balance__ends_by_itself);
-    tcase_add_test(c, test_upkeep__repairs);
-    tcase_add_test(c, test_upkeep__needs_another_broker);
-    tcase_add_test(c, test_drain__new_partitions_have_the_factor_of_the_topic);
-    tcase_add_test(c, test_cordon__keeps_replicas_away);
-    suite_add_tcase(s, c);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? 0 : 1;
 }

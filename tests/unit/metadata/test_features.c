@@ -1,12 +1,12 @@
 /* Tests the cluster level and Kafka's features: how they are reported, and how
  * the metadata leader handles update requests. */
-#include <check.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/mem.h"
 #include "metadata/controller/decide.h"
 #include "metadata/image/record.h"
+#include "tests/unit/support/runner/test.h"
 
 /* Features of a hypothetical later release: one that is tied to a level, and
  * one that can be downgraded. */
@@ -106,7 +106,9 @@ static struct metadata_topic_result finalize(void)
     return update(FEATURE_LEVEL, LEVEL_NEWEST, FEATURE_UPGRADE);
 }
 
-START_TEST(test_level__rises_when_all_support_it)
+TEST_CASE("features", .setup = setup, .teardown = teardown);
+
+TEST(test_level__rises_when_all_support_it)
 {
     struct metadata_topic_result r;
     brokers[1].told = LEVELS_NOT_TOLD;
@@ -130,9 +132,8 @@ START_TEST(test_level__rises_when_all_support_it)
     ck_assert_int_eq(finalize().error, KAFKA_NONE); /* repeating is a no-op */
     ck_assert_uint_eq(d.records.size, 0);
 }
-END_TEST
 
-START_TEST(test_level__never_falls)
+TEST(test_level__never_falls)
 {
     ck_assert_int_eq(finalize().error, KAFKA_NONE);
     for (int how = FEATURE_UPGRADE; how <= FEATURE_UNSAFE_DOWNGRADE; how++) {
@@ -145,10 +146,9 @@ START_TEST(test_level__never_falls)
                      KAFKA_INVALID_UPDATE_VERSION);
     ck_assert_uint_eq(image_level(image), LEVEL_NEWEST);
 }
-END_TEST
 
 /* A new cluster has every feature that this release supports. */
-START_TEST(test_the_newest_level__has_every_feature_at_its_newest)
+TEST(test_the_newest_level__has_every_feature_at_its_newest)
 {
     const struct feature *known;
     int n = features_known(&known);
@@ -157,11 +157,10 @@ START_TEST(test_the_newest_level__has_every_feature_at_its_newest)
                       known[i].name, (int)known[i].at[LEVEL_NEWEST]);
     }
 }
-END_TEST
 
 /* Upgrading metadata.version, as Kafka's tools do, also raises the feature
  * level. That version is Kafka's own number. */
-START_TEST(test_metadata_version__raises_the_level)
+TEST(test_metadata_version__raises_the_level)
 {
     const struct metadata_feature_change item = {FEATURE_METADATA, 30,
                                                  FEATURE_UPGRADE};
@@ -188,10 +187,9 @@ START_TEST(test_metadata_version__raises_the_level)
     ck_assert_int_eq(d.answer.results[0].error, KAFKA_NONE);
     ck_assert_uint_eq(d.records.size, 0);
 }
-END_TEST
 
 /* A feature introduced at one level remains at all later levels. */
-START_TEST(test_features__none_falls)
+TEST(test_features__none_falls)
 {
     const struct feature *own;
     int n = features_known(&own);
@@ -203,10 +201,9 @@ START_TEST(test_features__none_falls)
     const struct feature *kafka = feature_find(own, n, FEATURE_METADATA);
     ck_assert_uint_eq(kafka->at[LEVEL_NEWEST], 33);
 }
-END_TEST
 
 /* Every level defines the version that clients see when none was set. */
-START_TEST(test_features__at_each_level)
+TEST(test_features__at_each_level)
 {
     const struct feature *all;
     int n = features_known(&all);
@@ -221,9 +218,8 @@ START_TEST(test_features__at_each_level)
                          level < LEVEL_TRANSACTIONS ? 0 : 2);
     }
 }
-END_TEST
 
-START_TEST(test_feature__comes_with_a_level)
+TEST(test_feature__comes_with_a_level)
 {
     uint64_t epoch;
     const struct feature *tea = feature_find(later, 2, "tea.version");
@@ -248,9 +244,8 @@ START_TEST(test_feature__comes_with_a_level)
     ck_assert_int_eq(update("coffee.version", 1, FEATURE_UPGRADE).error,
                      KAFKA_INVALID_UPDATE_VERSION);
 }
-END_TEST
 
-START_TEST(test_features__all_or_none)
+TEST(test_features__all_or_none)
 {
     const struct metadata_feature_change items[] = {
         {FEATURE_LEVEL, LEVEL_NEWEST, FEATURE_UPGRADE},
@@ -261,10 +256,9 @@ START_TEST(test_features__all_or_none)
     ck_assert_uint_eq(d.records.size, 0);
     ck_assert_uint_eq(image_level(image), LEVEL_NONE);
 }
-END_TEST
 
 /* A broker that does not support the cluster's level cannot register. */
-START_TEST(test_register__of_an_older_release)
+TEST(test_register__of_an_older_release)
 {
     char host[] = "h", peer[] = "h:1";
     struct change c = {.kind = CHANGE_REGISTER,
@@ -283,27 +277,4 @@ START_TEST(test_register__of_an_older_release)
                                              : KAFKA_INVALID_REQUEST);
         ck_assert_int_eq(finalize().error, KAFKA_NONE);
     }
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("features");
-    TCase *t = tcase_create("features");
-    tcase_add_checked_fixture(t, setup, teardown);
-    tcase_add_test(t, test_level__rises_when_all_support_it);
-    tcase_add_test(t, test_level__never_falls);
-    tcase_add_test(t, test_the_newest_level__has_every_feature_at_its_newest);
-    tcase_add_test(t, test_metadata_version__raises_the_level);
-    tcase_add_test(t, test_features__none_falls);
-    tcase_add_test(t, test_features__at_each_level);
-    tcase_add_test(t, test_feature__comes_with_a_level);
-    tcase_add_test(t, test_features__all_or_none);
-    tcase_add_test(t, test_register__of_an_older_release);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_ENV);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed != 0;
 }

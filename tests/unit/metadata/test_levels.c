@@ -1,11 +1,11 @@
 /* Three brokers of two releases. The simulated older release supports no
  * feature levels, and rejects what it would not understand. */
-#include <check.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "broker/broker_impl.h"
 #include "metadata/image/features.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/unit_broker.h"
 
 #define N 3
@@ -157,13 +157,14 @@ static struct asked finalize(struct unit_broker *b)
     return a;
 }
 
-START_TEST(test_new_cluster__is_at_the_newest)
+TEST_CASE("levels", .timeout = 120, .teardown = teardown);
+
+TEST(test_new_cluster__is_at_the_newest)
 {
     begin(NULL, "");
     wait_live();
     ck_assert_uint_eq(level(), LEVEL_NEWEST);
 }
-END_TEST
 
 static node_id leader(void)
 {
@@ -172,7 +173,7 @@ static node_id leader(void)
 
 /* Upgrades and rollbacks work until the upgrade is finalized. Rollbacks then
  * fail. */
-START_TEST(test_upgrade__and_back_until_finalized)
+TEST(test_upgrade__and_back_until_finalized)
 {
     begin(&older, "");
     wait_live();
@@ -203,10 +204,9 @@ START_TEST(test_upgrade__and_back_until_finalized)
     wait_live();
     ck_assert_uint_eq(level(), LEVEL_NEWEST);
 }
-END_TEST
 
 /* Any broker without feature levels blocks finalizing. */
-START_TEST(test_finalize__not_with_an_older_one)
+TEST(test_finalize__not_with_an_older_one)
 {
     begin(&older, "");
     wait_live();
@@ -233,10 +233,9 @@ START_TEST(test_finalize__not_with_an_older_one)
     snprintf(want, sizeof want, "broker %d is down", old);
     ck_assert_msg(strstr(a.why, want) != NULL, "%s", a.why);
 }
-END_TEST
 
 /* The delay counts from the last broker's start, across controller changes. */
-START_TEST(test_upgrade__rises_by_itself)
+TEST(test_upgrade__rises_by_itself)
 {
     begin(&older, "cluster.finalize.after.ms=60000\n");
     wait_live();
@@ -262,23 +261,4 @@ START_TEST(test_upgrade__rises_by_itself)
     ck_assert_uint_eq(level(), LEVEL_NONE);
     sim_run_for(sim, 15 * SIM_S);
     ck_assert_uint_eq(level(), LEVEL_NEWEST);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("levels");
-    TCase *t = tcase_create("levels");
-    tcase_set_timeout(t, 120);
-    tcase_add_checked_fixture(t, NULL, teardown);
-    tcase_add_test(t, test_new_cluster__is_at_the_newest);
-    tcase_add_test(t, test_upgrade__and_back_until_finalized);
-    tcase_add_test(t, test_finalize__not_with_an_older_one);
-    tcase_add_test(t, test_upgrade__rises_by_itself);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_ENV);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed != 0;
 }

@@ -1,13 +1,12 @@
 /* The controller's decisions on links and mirror states, and their records. */
-#include <check.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "base/arena.h"
 #include "metadata/controller/decide.h"
 #include "metadata/image/record.h"
 #include "metadata/limits.h"
 #include "metadata/links/link_settings.h"
+#include "tests/unit/support/runner/test.h"
 
 #define LOGIN                                                                \
     "bootstrap.servers=a:1 security.protocol=SASL_SSL sasl.mechanism=PLAIN " \
@@ -132,7 +131,9 @@ static void advance(const char *name, enum mirror_state from,
                      KAFKA_NONE);
 }
 
-START_TEST(test_before_the_feature_level__nothing_is_written)
+TEST_CASE("all", .timeout = 120, .teardown = teardown);
+
+TEST(test_before_the_feature_level__nothing_is_written)
 {
     const struct metadata_new_topic t = {.name = "t",
                                          .n_partitions = 1,
@@ -146,9 +147,8 @@ START_TEST(test_before_the_feature_level__nothing_is_written)
     ck_assert_ptr_null(image_link(image, "dr"));
     ck_assert_uint_eq(d.records.size, 0);
 }
-END_TEST
 
-START_TEST(test_invalid_settings__are_rejected_without_quoting_them)
+TEST(test_invalid_settings__are_rejected_without_quoting_them)
 {
     static const char *const bad[] = {"",
                                       "bootstrap.servers=u:hunter2@a:1",
@@ -163,9 +163,8 @@ START_TEST(test_invalid_settings__are_rejected_without_quoting_them)
         ck_assert_uint_eq(d.records.size, 0);
     }
 }
-END_TEST
 
-START_TEST(test_password__is_not_audited_and_not_sent_elsewhere)
+TEST(test_password__is_not_audited_and_not_sent_elsewhere)
 {
     begin_linked(1);
     ck_assert_int_eq(act(LINK_UPDATE, "bootstrap.servers=x:1"),
@@ -187,28 +186,8 @@ START_TEST(test_password__is_not_audited_and_not_sent_elsewhere)
         ck_assert_ptr_null(strstr(e->texts.detail, "hunter2"));
     }
 }
-END_TEST
 
-/* Skipped producer ids must not count as issued, or a promotion would forget
- * every producer of a Kafka source. */
-START_TEST(test_producer_ids__skipped_ones_do_not_count_as_issued)
-{
-    struct change change = {.kind = CHANGE_PRODUCER_IDS, .u.producer_ids = 10};
-    begin(LEVEL_LINKS);
-    decide_init(&d, image, &prng);
-    d.skips_producer_ids = true;
-    decide_change(&d, &change);
-    apply_to(image, d.records.data, d.records.size);
-    int64_t issued = d.answer.first_id;
-    ACT(LINK_CREATE, LOGIN);
-    ck_assert_int_eq(image_producer_ranges(image).low_end, 3000);
-    ck_assert_int_gt(image_producer_ranges(image).high_start, INT32_MAX);
-    ck_assert_int_lt(image_producer_ranges(image).high_start, issued);
-    ck_assert_int_eq(image_next_producer_id(image), issued + 10);
-}
-END_TEST
-
-START_TEST(test_snapshot__has_links_mirrors_and_producer_ranges)
+TEST(test_snapshot__has_links_mirrors_and_producer_ranges)
 {
     struct image *copy = image_new();
     begin_linked(1);
@@ -229,9 +208,8 @@ START_TEST(test_snapshot__has_links_mirrors_and_producer_ranges)
                      MIRROR_FAILED_OVER);
     image_free(copy);
 }
-END_TEST
 
-START_TEST(test_change_with_a_wrong_topic__changes_none)
+TEST(test_change_with_a_wrong_topic__changes_none)
 {
     begin_linked(2);
     ck_assert_int_eq(act(LINK_FAILOVER, "t0 typo"),
@@ -243,9 +221,8 @@ START_TEST(test_change_with_a_wrong_topic__changes_none)
     ck_assert(!mirror_fetches_from(image, &topic("t0")->mirror));
     ck_assert_int_eq(act(LINK_PROMOTE, ""), KAFKA_POLICY_VIOLATION);
 }
-END_TEST
 
-START_TEST(test_late_steps_of_the_sync__do_not_undo_a_users_change)
+TEST(test_late_steps_of_the_sync__do_not_undo_a_users_change)
 {
     begin_linked(1);
     ACT(LINK_PROMOTE, "");
@@ -257,7 +234,6 @@ START_TEST(test_late_steps_of_the_sync__do_not_undo_a_users_change)
     ck_assert_int_eq(topic("t0")->mirror.state, MIRROR_FAILING_OVER);
     ck_assert_int_eq(add_mirrors("late", 1), KAFKA_INVALID_REQUEST);
 }
-END_TEST
 
 static enum kafka_error copy_setting(struct uuid link, const char *name)
 {
@@ -296,7 +272,7 @@ static enum kafka_error copy_group_setting(struct uuid link)
                                .u.configs = &item});
 }
 
-START_TEST(test_late_copies__change_only_mirrors_of_a_link_that_syncs)
+TEST(test_late_copies__change_only_mirrors_of_a_link_that_syncs)
 {
     begin_linked(3);
     const struct uuid link = image_link(image, "dr")->id;
@@ -317,9 +293,8 @@ START_TEST(test_late_copies__change_only_mirrors_of_a_link_that_syncs)
     ACT(LINK_FAILOVER, "t1 t2");
     ck_assert_int_eq(copy_group_setting(link), KAFKA_INVALID_REQUEST);
 }
-END_TEST
 
-START_TEST(test_rebuild__finds_free_names_also_for_long_ones)
+TEST(test_rebuild__finds_free_names_also_for_long_ones)
 {
     const char *prefix = arena_printf(&arena, "%0*d", TOPIC_NAME_MAX - 1, 0);
     const struct image_topic *const *all;
@@ -333,24 +308,20 @@ START_TEST(test_rebuild__finds_free_names_also_for_long_ones)
         ck_assert_ptr_nonnull(strstr(all[i]->name, ".diverged-"));
     }
 }
-END_TEST
 
-START_TEST(test_resume__clears_the_fault_of_a_pending_promotion)
+/* Redpanda 28953 and 30089 */
+TEST(test_failover_of_5000_topics__is_one_entry_and_one_audit_event)
 {
-    begin_linked(1);
-    ACT(LINK_PROMOTE, "t0");
-    struct mirror_step step = {topic("t0")->id, MIRROR_DRAINING,
-                               topic("t0")->mirror};
-    const struct link_change c = {
-        .action = LINK_ADVANCE, .n_steps = 1, .steps = &step};
-    step.to.fault = SOURCE_FAULT_DELETED;
-    ck_assert_int_eq(run((struct change){.kind = CHANGE_LINK, .u.link = c}),
-                     KAFKA_NONE);
-    ck_assert(mirror_is_faulted(&topic("t0")->mirror));
-    ACT(LINK_RESUME, "t0");
-    ck_assert_int_eq(topic("t0")->mirror.state, MIRROR_ACTIVE);
+    begin_linked(5000);
+    ACT(LINK_FAILOVER, "");
+    const struct audit_event *last = image_audit(image)->list->prev;
+    ck_assert_int_eq(d.answer.first_id, 5000);
+    ck_assert_uint_lt(d.records.size, LIMIT_METADATA_ENTRY / 10);
+    ck_assert_str_eq(last->texts.action, "failover");
+    ck_assert_uint_lt(last->prev->index, last->index);
+    ACT(LINK_FAILOVER, "");
+    ck_assert_uint_eq(d.records.size, 0);
 }
-END_TEST
 
 static enum kafka_error delete_now(const char *name)
 {
@@ -358,7 +329,7 @@ static enum kafka_error delete_now(const char *name)
     return run((struct change){.kind = CHANGE_PURGE, .n = 1, .u.delete = &ref});
 }
 
-START_TEST(test_deleted_topics__are_listed_if_they_were_released)
+TEST(test_deleted_topics__are_listed_if_they_were_released)
 {
     const struct metadata_topic_ref refs[] = {
         {.name = "t0"}, {.name = "typo"}, {.name = "t1"}, {.name = "t2"}};
@@ -373,9 +344,8 @@ START_TEST(test_deleted_topics__are_listed_if_they_were_released)
     ck_assert_str_eq(link_setting(link, LINK_DELETED_TOPICS), "t0,t2,t3");
     ck_assert_str_eq(link_setting(link, "sasl.password"), "hunter2");
 }
-END_TEST
 
-START_TEST(test_full_list_of_deleted_topics__rejects_until_the_link_stops)
+TEST(test_full_list_of_deleted_topics__rejects_until_the_link_stops)
 {
     const struct metadata_topic_ref ref = {.name = "t1"};
     begin_linked(2);
@@ -392,50 +362,37 @@ START_TEST(test_full_list_of_deleted_topics__rejects_until_the_link_stops)
     ACT(LINK_FAILOVER, "");
     ck_assert_int_eq(delete_now("t1"), KAFKA_NONE);
 }
-END_TEST
 
-/* Redpanda 28953 and 30089 */
-START_TEST(test_failover_of_5000_topics__is_one_entry_and_one_audit_event)
+TEST(test_resume__clears_the_fault_of_a_pending_promotion)
 {
-    begin_linked(5000);
-    ACT(LINK_FAILOVER, "");
-    const struct audit_event *last = image_audit(image)->list->prev;
-    ck_assert_int_eq(d.answer.first_id, 5000);
-    ck_assert_uint_lt(d.records.size, LIMIT_METADATA_ENTRY / 10);
-    ck_assert_str_eq(last->texts.action, "failover");
-    ck_assert_uint_lt(last->prev->index, last->index);
-    ACT(LINK_FAILOVER, "");
-    ck_assert_uint_eq(d.records.size, 0);
+    begin_linked(1);
+    ACT(LINK_PROMOTE, "t0");
+    struct mirror_step step = {topic("t0")->id, MIRROR_DRAINING,
+                               topic("t0")->mirror};
+    const struct link_change c = {
+        .action = LINK_ADVANCE, .n_steps = 1, .steps = &step};
+    step.to.fault = SOURCE_FAULT_DELETED;
+    ck_assert_int_eq(run((struct change){.kind = CHANGE_LINK, .u.link = c}),
+                     KAFKA_NONE);
+    ck_assert(mirror_is_faulted(&topic("t0")->mirror));
+    ACT(LINK_RESUME, "t0");
+    ck_assert_int_eq(topic("t0")->mirror.state, MIRROR_ACTIVE);
 }
-END_TEST
 
-int main(void)
+/* Skipped producer ids must not count as issued, or a promotion would forget
+ * every producer of a Kafka source. */
+TEST(test_producer_ids__skipped_ones_do_not_count_as_issued)
 {
-    Suite *suite = suite_create("link_decide");
-    TCase *tc = tcase_create("all");
-    tcase_set_timeout(tc, 120);
-    tcase_add_checked_fixture(tc, NULL, teardown);
-    tcase_add_test(tc, test_before_the_feature_level__nothing_is_written);
-    tcase_add_test(tc,
-                   test_invalid_settings__are_rejected_without_quoting_them);
-    tcase_add_test(tc, test_password__is_not_audited_and_not_sent_elsewhere);
-    tcase_add_test(tc, test_snapshot__has_links_mirrors_and_producer_ranges);
-    tcase_add_test(tc, test_change_with_a_wrong_topic__changes_none);
-    tcase_add_test(tc, test_late_steps_of_the_sync__do_not_undo_a_users_change);
-    tcase_add_test(tc,
-                   test_late_copies__change_only_mirrors_of_a_link_that_syncs);
-    tcase_add_test(tc, test_rebuild__finds_free_names_also_for_long_ones);
-    tcase_add_test(
-        tc, test_failover_of_5000_topics__is_one_entry_and_one_audit_event);
-    tcase_add_test(tc, test_deleted_topics__are_listed_if_they_were_released);
-    tcase_add_test(
-        tc, test_full_list_of_deleted_topics__rejects_until_the_link_stops);
-    tcase_add_test(tc, test_resume__clears_the_fault_of_a_pending_promotion);
-    tcase_add_test(tc, test_producer_ids__skipped_ones_do_not_count_as_issued);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+    struct change change = {.kind = CHANGE_PRODUCER_IDS, .u.producer_ids = 10};
+    begin(LEVEL_LINKS);
+    decide_init(&d, image, &prng);
+    d.skips_producer_ids = true;
+    decide_change(&d, &change);
+    apply_to(image, d.records.data, d.records.size);
+    int64_t issued = d.answer.first_id;
+    ACT(LINK_CREATE, LOGIN);
+    ck_assert_int_eq(image_producer_ranges(image).low_end, 3000);
+    ck_assert_int_gt(image_producer_ranges(image).high_start, INT32_MAX);
+    ck_assert_int_lt(image_producer_ranges(image).high_start, issued);
+    ck_assert_int_eq(image_next_producer_id(image), issued + 10);
 }

@@ -1,7 +1,6 @@
 /* The rules of placement, as properties of the controller's decisions over
  * random racks, sizes and failures. The test stands in for the brokers: it
  * reports their disks, and decides when a move ends. */
-#include <check.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -15,6 +14,7 @@
 #include "metadata/placement/balance.h"
 #include "metadata/placement/drain.h"
 #include "metadata/placement/move_space.h"
+#include "tests/unit/support/runner/test.h"
 
 #define BROKERS_MAX 16
 #define TOPICS_MAX 64
@@ -348,7 +348,9 @@ static void set_rack_dead(int rack, bool dead)
     }
 }
 
-START_TEST(test_racks__repair_returns_to_a_rack)
+TEST_CASE("placement_rules", .timeout = 60);
+
+TEST(test_racks__repair_returns_to_a_rack, 0, SEEDS)
 {
     begin(_i);
     int n_racks = pick(3, 4), least = pick(1, 2);
@@ -369,9 +371,8 @@ START_TEST(test_racks__repair_returns_to_a_rack)
     }
     end();
 }
-END_TEST
 
-START_TEST(test_racks__repair_leaves_two_racks_alone)
+TEST(test_racks__repair_leaves_two_racks_alone)
 {
     begin(0);
     add_racks(2, 3, 3);
@@ -379,7 +380,6 @@ START_TEST(test_racks__repair_leaves_two_racks_alone)
     ck_assert_int_eq(run(REPAIR), 0);
     end();
 }
-END_TEST
 
 static bool voters_survive(const struct voter_candidate *list, int n)
 {
@@ -392,7 +392,7 @@ static bool voters_survive(const struct voter_candidate *list, int n)
     return 2 * most < voters;
 }
 
-START_TEST(test_racks__voters_survive_any_rack)
+TEST(test_racks__voters_survive_any_rack, 0, SEEDS)
 {
     static const char *const names[] = {"a", "b", "c", "d"};
     struct voter_candidate list[BROKERS_MAX] = {0};
@@ -413,7 +413,6 @@ START_TEST(test_racks__voters_survive_any_rack)
     ck_assert_int_eq(voters_count(list, n), count);
     end();
 }
-END_TEST
 
 /* ---- no replica goes where it does not fit ------------------------------- */
 static void begin_with_disks(int seed)
@@ -430,7 +429,7 @@ static void begin_with_disks(int seed)
     w.reports_disks = true;
 }
 
-START_TEST(test_space__new_topics_avoid_full_brokers)
+TEST(test_space__new_topics_avoid_full_brokers, 0, SEEDS)
 {
     begin_with_disks(_i);
     int before[BROKERS_MAX], with_space = 0;
@@ -444,10 +443,9 @@ START_TEST(test_space__new_topics_avoid_full_brokers)
     }
     end();
 }
-END_TEST
 
 /* A broker that is down reports nothing, but is no better than a full one. */
-START_TEST(test_space__equally_full_brokers_are_used_as_usual)
+TEST(test_space__equally_full_brokers_are_used_as_usual)
 {
     begin(0);
     add_racks(1, 5, 5);
@@ -465,7 +463,6 @@ START_TEST(test_space__equally_full_brokers_are_used_as_usual)
     ck_assert_int_eq(run(REPAIR), 6);
     end();
 }
-END_TEST
 
 static bool fits_elsewhere(int t, int i, int rack, int percent)
 {
@@ -479,7 +476,7 @@ static bool fits_elsewhere(int t, int i, int rack, int percent)
     return false;
 }
 
-START_TEST(test_space__repair_ends_beside_full_brokers)
+TEST(test_space__repair_ends_beside_full_brokers, 0, SEEDS)
 {
     begin_with_disks(_i);
     int64_t before[BROKERS_MAX];
@@ -500,9 +497,8 @@ START_TEST(test_space__repair_ends_beside_full_brokers)
     }
     end();
 }
-END_TEST
 
-START_TEST(test_space__balance_relieves_full_brokers)
+TEST(test_space__balance_relieves_full_brokers, 0, SEEDS)
 {
     begin_with_disks(_i);
     int64_t before[BROKERS_MAX];
@@ -527,10 +523,9 @@ START_TEST(test_space__balance_relieves_full_brokers)
     }
     end();
 }
-END_TEST
 
 /* Relief takes several rounds here, and must continue below the high mark. */
-START_TEST(test_space__relief_ends_ten_points_below)
+TEST(test_space__relief_ends_ten_points_below, 0, 2)
 {
     begin(0);
     add_racks(1, 4, 4);
@@ -552,9 +547,8 @@ START_TEST(test_space__relief_ends_ten_points_below)
     ck_assert_int_eq(run(AUTO), 0);
     end();
 }
-END_TEST
 
-START_TEST(test_space__relief_waits_for_new_reports)
+TEST(test_space__relief_waits_for_new_reports)
 {
     struct decide d;
     begin(0);
@@ -574,11 +568,10 @@ START_TEST(test_space__relief_waits_for_new_reports)
     ck_assert(round_of(NONE) && n_moves() > 0);
     end();
 }
-END_TEST
 
 /* Otherwise the controller would take the cluster for balanced, and check again
  * only after 30 seconds. */
-START_TEST(test_balance__resumes_when_moves_end)
+TEST(test_balance__resumes_when_moves_end)
 {
     struct decide d;
     begin(0);
@@ -594,9 +587,8 @@ START_TEST(test_balance__resumes_when_moves_end)
     ck_assert(!decide_end(&d));
     end();
 }
-END_TEST
 
-START_TEST(test_space__wins_over_racks)
+TEST(test_space__wins_over_racks)
 {
     begin(0);
     add_racks(3, 2, 2);
@@ -611,7 +603,6 @@ START_TEST(test_space__wins_over_racks)
     ck_assert_int_eq(excess_replicas(), 0);
     end();
 }
-END_TEST
 
 static bool goes_to(const struct image_move *move, node_id node)
 {
@@ -625,7 +616,7 @@ static bool goes_to(const struct image_move *move, node_id node)
 
 /* The destination fills up after the moves have started: of a repair, and of a
  * balance. */
-START_TEST(test_space__a_stalled_move_gets_another_destination)
+TEST(test_space__a_stalled_move_gets_another_destination, 0, 2)
 {
     enum upkeep upkeep = _i == 0 ? REPAIR : AUTO;
     begin(0);
@@ -655,9 +646,8 @@ START_TEST(test_space__a_stalled_move_gets_another_destination)
     ck_assert_int_eq(replicas_on(4), upkeep == REPAIR ? 48 : 36);
     end();
 }
-END_TEST
 
-START_TEST(test_disk_report__rejects_truncated_input)
+TEST(test_disk_report__rejects_truncated_input)
 {
     struct replica_size size = {{{{1}}, 2}, 3};
     struct disk_report in = {{100, 50, 40, 85}, 1, &size}, out;
@@ -672,7 +662,6 @@ START_TEST(test_disk_report__rejects_truncated_input)
     disk_report_free(&out);
     buffer_free(&b);
 }
-END_TEST
 
 /* ---- many partners ------------------------------------------------------- */
 /* No broker is the first follower in more than half of another's partitions,
@@ -693,7 +682,7 @@ static void check_successors(void)
     }
 }
 
-START_TEST(test_partners__successors_are_spread)
+TEST(test_partners__successors_are_spread, 0, SEEDS / 2)
 {
     begin(_i);
     int size = pick(0, 6);
@@ -711,10 +700,9 @@ START_TEST(test_partners__successors_are_spread)
     check_successors();
     end();
 }
-END_TEST
 
 /* 60 small topics on 12 brokers, with and without racks. */
-START_TEST(test_partners__small_topics_have_many)
+TEST(test_partners__small_topics_have_many, 0, 8)
 {
     begin(0);
     add_racks(_i % 2 == 0 ? 1 : 3, _i % 2 == 0 ? 12 : 4, _i % 2 == 0 ? 12 : 4);
@@ -734,10 +722,9 @@ START_TEST(test_partners__small_topics_have_many)
     }
     end();
 }
-END_TEST
 
 /* Earlier releases gave every small topic the leader's two neighbours. */
-START_TEST(test_partners__an_upgrade_moves_nothing)
+TEST(test_partners__an_upgrade_moves_nothing)
 {
     begin(0);
     for (int i = 0; i < 12; i++) {
@@ -754,10 +741,10 @@ START_TEST(test_partners__an_upgrade_moves_nothing)
     check_successors();
     end();
 }
-END_TEST
 
 /* ---- the number of brokers ----------------------------------------------- */
-START_TEST(test_join__sixty_brokers_with_any_number_of_seeds)
+
+TEST(test_join__sixty_brokers_with_any_number_of_seeds, 1, 8)
 {
     static struct identity founders;
     char host[] = "", peer[] = "h:1";
@@ -779,38 +766,4 @@ START_TEST(test_join__sixty_brokers_with_any_number_of_seeds)
         ck_assert_int_eq(decide_end(&d), node < LIMIT_BROKERS);
     }
     end();
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("placement_rules");
-    TCase *c = tcase_create("placement_rules");
-    tcase_set_timeout(c, 60);
-    tcase_add_loop_test(c, test_racks__repair_returns_to_a_rack, 0, SEEDS);
-    tcase_add_test(c, test_racks__repair_leaves_two_racks_alone);
-    tcase_add_loop_test(c, test_racks__voters_survive_any_rack, 0, SEEDS);
-    tcase_add_loop_test(c, test_space__new_topics_avoid_full_brokers, 0, SEEDS);
-    tcase_add_test(c, test_space__equally_full_brokers_are_used_as_usual);
-    tcase_add_loop_test(c, test_space__repair_ends_beside_full_brokers, 0,
-                        SEEDS);
-    tcase_add_loop_test(c, test_space__balance_relieves_full_brokers, 0, SEEDS);
-    tcase_add_loop_test(c, test_space__relief_ends_ten_points_below, 0, 2);
-    tcase_add_test(c, test_space__relief_waits_for_new_reports);
-    tcase_add_test(c, test_balance__resumes_when_moves_end);
-    tcase_add_test(c, test_space__wins_over_racks);
-    tcase_add_loop_test(c, test_space__a_stalled_move_gets_another_destination,
-                        0, 2);
-    tcase_add_test(c, test_disk_report__rejects_truncated_input);
-    tcase_add_loop_test(c, test_partners__successors_are_spread, 0, SEEDS / 2);
-    tcase_add_loop_test(c, test_partners__small_topics_have_many, 0, 8);
-    tcase_add_test(c, test_partners__an_upgrade_moves_nothing);
-    tcase_add_loop_test(c, test_join__sixty_brokers_with_any_number_of_seeds, 1,
-                        8);
-    suite_add_tcase(s, c);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? 0 : 1;
 }

@@ -1,7 +1,5 @@
 /* Reassignments: the controller's decisions, the image, and the leaders'
  * reports. */
-#include <check.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/mem.h"
@@ -10,6 +8,7 @@
 #include "metadata/member/replica_reports.h"
 #include "metadata/image/pending_reassignments.h"
 #include "metadata/image/record.h"
+#include "tests/unit/support/runner/test.h"
 
 static const struct uuid ORDERS = {{1, 2, 3}};
 static const struct partition_id P0 = {.topic = {{1, 2, 3}}, .partition = 0};
@@ -148,7 +147,9 @@ static const struct image_partition *partition(void)
     return &image_topic_by_id(image, &ORDERS)->partitions[0];
 }
 
-START_TEST(test_move__is_refused_as_kafka_does)
+TEST_CASE("moves", .setup = setup, .teardown = teardown);
+
+TEST(test_move__is_refused_as_kafka_does)
 {
     const node_id twice[] = {1, 2, 2}, unknown[] = {1, 9}, fewer[] = {1, 2};
     ck_assert_int_eq(move(0, NULL, false), KAFKA_INVALID_REPLICA_ASSIGNMENT);
@@ -158,9 +159,8 @@ START_TEST(test_move__is_refused_as_kafka_does)
     ck_assert_int_eq(move(-1, NULL, false), KAFKA_NO_REASSIGNMENT_IN_PROGRESS);
     ck_assert_ptr_null(image_move(image, &P0));
 }
-END_TEST
 
-START_TEST(test_move__ends_when_its_group_has_what_is_wanted)
+TEST(test_move__ends_when_its_group_has_what_is_wanted)
 {
     const node_id same[] = {1, 2, 3}, other[] = {4, 2, 1};
     ck_assert_int_eq(move(3, same, true), KAFKA_NONE);
@@ -195,9 +195,8 @@ START_TEST(test_move__ends_when_its_group_has_what_is_wanted)
     ck_assert_int_eq(partition()->n_replicas, 4);
     ck_assert(replica_lists_equal(image_move(image, &P0)->target, 3, done, 3));
 }
-END_TEST
 
-START_TEST(test_move__goes_back)
+TEST(test_move__goes_back)
 {
     const node_id other[] = {4, 5, 1};
     const struct group_replica without_2[] = {{1, 1}, {3, 3}, {4, 4}};
@@ -217,11 +216,10 @@ START_TEST(test_move__goes_back)
     ck_assert(send_report(3, 20, 3, back));
     ck_assert_ptr_null(image_move(image, &P0));
 }
-END_TEST
 
 /* The Raft group may add a replica before it learns that the replica is no
  * longer wanted. */
-START_TEST(test_move__a_replica_keeps_its_id)
+TEST(test_move__a_replica_keeps_its_id)
 {
     const node_id four[] = {1, 2, 4}, five[] = {1, 2, 5};
     const struct group_replica with_4[] = {{1, 1}, {2, 2}, {4, 4}, {3, 3}},
@@ -240,7 +238,6 @@ START_TEST(test_move__a_replica_keeps_its_id)
     ck_assert_int_eq(move(3, four, true), KAFKA_NONE);
     ck_assert_uint_eq(image_move(image, &P0)->target[2].id, 6);
 }
-END_TEST
 
 /* An image that is loaded from a snapshot, as on a broker that was down. */
 struct loading {
@@ -262,7 +259,7 @@ static void load(void *arg, const uint8_t *record, size_t size)
                      ERR_OK);
 }
 
-START_TEST(test_move__is_in_a_dump)
+TEST(test_move__is_in_a_dump)
 {
     const node_id other[] = {4, 5, 1};
     const struct group_replica some[] = {{1, 1}, {3, 3}, {4, 4}};
@@ -290,9 +287,8 @@ START_TEST(test_move__is_in_a_dump)
     ck_assert_int_eq(l.n_told, 1);
     image_free(l.image);
 }
-END_TEST
 
-START_TEST(test_move__ends_with_its_topic)
+TEST(test_move__ends_with_its_topic)
 {
     const node_id other[] = {4, 5, 1};
     struct buffer b = {0};
@@ -305,9 +301,8 @@ START_TEST(test_move__ends_with_its_topic)
     ck_assert_int_eq(image_moves(image, &moves), 0);
     buffer_free(&b);
 }
-END_TEST
 
-START_TEST(test_move__waits_for_the_level)
+TEST(test_move__waits_for_the_level)
 {
     const node_id other[] = {4, 2, 1}, same[] = {1, 2, 3};
     struct buffer b = {0};
@@ -328,25 +323,4 @@ START_TEST(test_move__waits_for_the_level)
     ck_assert_int_eq(move(3, other, true), KAFKA_UNSUPPORTED_VERSION);
     ck_assert_int_eq(move(3, same, true), KAFKA_NONE);
     buffer_free(&b);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("moves");
-    TCase *tc = tcase_create("moves");
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_test(tc, test_move__is_refused_as_kafka_does);
-    tcase_add_test(tc, test_move__ends_when_its_group_has_what_is_wanted);
-    tcase_add_test(tc, test_move__goes_back);
-    tcase_add_test(tc, test_move__a_replica_keeps_its_id);
-    tcase_add_test(tc, test_move__is_in_a_dump);
-    tcase_add_test(tc, test_move__ends_with_its_topic);
-    tcase_add_test(tc, test_move__waits_for_the_level);
-    suite_add_tcase(s, tc);
-    SRunner *sr = srunner_create(s);
-    srunner_run_all(sr, CK_NORMAL);
-    int failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? 0 : 1;
 }

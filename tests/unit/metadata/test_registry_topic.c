@@ -1,9 +1,7 @@
 /* The controller's decisions on the schema registry's topic. */
-#include <check.h>
-#include <stdlib.h>
-
 #include "metadata/controller/decide.h"
 #include "metadata/image/record.h"
+#include "tests/unit/support/runner/test.h"
 
 #define NAME "_schemas"
 #define OK(error) ck_assert_int_eq(error, KAFKA_NONE)
@@ -124,16 +122,17 @@ static bool is_new_lineage(void)
     return differs;
 }
 
-START_TEST(test_before_the_feature_level__nothing_is_created)
+TEST_CASE("all", .timeout = 120, .teardown = teardown);
+
+TEST(test_before_the_feature_level__nothing_is_created)
 {
     begin_at(LEVEL_SCHEMAS - 1);
     ck_assert_int_eq(act(REGISTRY_TOPIC_CREATE, NAME),
                      KAFKA_UNSUPPORTED_VERSION);
     ck_assert_ptr_null(topic());
 }
-END_TEST
 
-START_TEST(test_owned_topic__cannot_lose_records)
+TEST(test_owned_topic__cannot_lose_records)
 {
     begin_at(LEVEL_SCHEMAS);
     OK(act(REGISTRY_TOPIC_CREATE, NAME));
@@ -158,9 +157,8 @@ START_TEST(test_owned_topic__cannot_lose_records)
     decide_change(&d, &advance);
     ck_assert_uint_eq(d.records.size, 0);
 }
-END_TEST
 
-START_TEST(test_foreign_topic__is_left_alone)
+TEST(test_foreign_topic__is_left_alone)
 {
     begin_at(LEVEL_SCHEMAS);
     OK(create(NAME, 1, MIRROR_NONE));
@@ -171,9 +169,8 @@ START_TEST(test_foreign_topic__is_left_alone)
     OK(add_partition());
     OK(delete_topic(CHANGE_DELETE_TOPICS));
 }
-END_TEST
 
-START_TEST(test_adoption__needs_one_writable_partition)
+TEST(test_adoption__needs_one_writable_partition)
 {
     begin_at(LEVEL_SCHEMAS);
     OK(create("two", 2, MIRROR_NONE));
@@ -191,9 +188,8 @@ START_TEST(test_adoption__needs_one_writable_partition)
     DENIED(act(REGISTRY_TOPIC_ADOPT, "other"));
     DENIED(act(REGISTRY_TOPIC_CREATE, "none"));
 }
-END_TEST
 
-START_TEST(test_lineage__changes_whenever_schemas_may_be_lost)
+TEST(test_lineage__changes_whenever_schemas_may_be_lost)
 {
     begin_at(LEVEL_SCHEMAS);
     OK(act(REGISTRY_TOPIC_CREATE, NAME));
@@ -222,33 +218,11 @@ START_TEST(test_lineage__changes_whenever_schemas_may_be_lost)
     image_free(original);
     ck_assert(!is_new_lineage() && image_registry_owns(image, topic()));
 }
-END_TEST
 
-START_TEST(test_new_topic_beside_restored_records__skips_ids)
+TEST(test_new_topic_beside_restored_records__skips_ids)
 {
     begin_at(LEVEL_SCHEMAS);
     OK(create("orders", 1, MIRROR_RESTORING));
     OK(act(REGISTRY_TOPIC_CREATE, NAME));
     ck_assert(is_new_lineage());
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("registry_topic");
-    TCase *tc = tcase_create("all");
-    tcase_set_timeout(tc, 120);
-    tcase_add_checked_fixture(tc, NULL, teardown);
-    tcase_add_test(tc, test_before_the_feature_level__nothing_is_created);
-    tcase_add_test(tc, test_owned_topic__cannot_lose_records);
-    tcase_add_test(tc, test_foreign_topic__is_left_alone);
-    tcase_add_test(tc, test_adoption__needs_one_writable_partition);
-    tcase_add_test(tc, test_lineage__changes_whenever_schemas_may_be_lost);
-    tcase_add_test(tc, test_new_topic_beside_restored_records__skips_ids);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

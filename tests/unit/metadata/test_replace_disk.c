@@ -1,6 +1,5 @@
 /* A broker that returns with an empty disk: when it is admitted, and which
  * replicas replace its old ones. */
-#include <check.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -9,6 +8,7 @@
 #include "metadata/image/record.h"
 #include "metadata/limits.h"
 #include "metadata/placement/replace_disk.h"
+#include "tests/unit/support/runner/test.h"
 
 static struct image *image;
 static struct prng prng;
@@ -147,8 +147,11 @@ static void restore(void)
     decide_free(&d);
 }
 
+TEST_CASE("replace", .setup = setup, .teardown = teardown);
+
 /* ---- tests --------------------------------------------------------------- */
-START_TEST(test_replace__is_asked_for)
+
+TEST(test_replace__is_asked_for)
 {
     create("a", 3, 3);
     ck_assert_int_eq(join(2, 9), 0);
@@ -178,32 +181,9 @@ START_TEST(test_replace__is_asked_for)
     ck_assert_int_eq(join(2, 9), replica);
     ck_assert_int_eq(join(2, 2), 0); /* the old disk is rejected */
 }
-END_TEST
-
-START_TEST(test_replace__reuses_an_id_when_no_new_one_may_join)
-{
-    struct buffer b = {0};
-    char address[] = "h:1";
-    record_batch_begin(&b);
-    for (int i = 0; i < LIMIT_JOINED; i++) {
-        record_put_joined(
-            &b, &(struct image_joined){.node = 100 + i,
-                                       .directory = {{1}},
-                                       .replica = (replica_id)(100 + i),
-                                       .address = address});
-    }
-    apply(&b);
-    buffer_free(&b);
-    ck_assert_int_eq(join(4, 9), 0);
-    ck_assert_ptr_nonnull(strstr(answer.sentence, "id of a removed broker"));
-    all_silent = true;
-    ck_assert_int_gt(join(100, 9), 0);
-    all_silent = false;
-}
-END_TEST
 
 /* The broker returns with its old disk, so its replicas are not lost. */
-START_TEST(test_replace__is_over_when_the_old_disk_comes)
+TEST(test_replace__is_over_when_the_old_disk_comes)
 {
     char host[] = "h", peer[] = "h:1";
     const struct change change = {.kind = CHANGE_REGISTER,
@@ -218,9 +198,8 @@ START_TEST(test_replace__is_over_when_the_old_disk_comes)
     ck_assert_int_eq(answer.error, KAFKA_NONE);
     ck_assert_ptr_null(image_broker_config(image, 2, REPLACE_KEY));
 }
-END_TEST
 
-START_TEST(test_replace__by_itself_where_nobody_needs_the_disk)
+TEST(test_replace__by_itself_where_nobody_needs_the_disk)
 {
     create("a", 3, 3);
     ck_assert_int_eq(set(-1, "auto"), KAFKA_NONE);
@@ -231,7 +210,6 @@ START_TEST(test_replace__by_itself_where_nobody_needs_the_disk)
     put_broker(3, 3, true);
     ck_assert_int_gt(join(2, 9), 0);
 }
-END_TEST
 
 static enum kafka_error enlist(node_id node, uint8_t directory)
 {
@@ -266,7 +244,7 @@ static bool has_lost(const char *topic, node_id node)
 /* An empty disk never inherits replicas, even if the broker was unregistered.
  * With the old replica ids, the broker could vote twice, and would lack what it
  * had acknowledged. */
-START_TEST(test_replace__of_who_was_unregistered)
+TEST(test_replace__of_who_was_unregistered)
 {
     create("a", 1, 3);
     unregister(3);
@@ -288,9 +266,8 @@ START_TEST(test_replace__of_who_was_unregistered)
                          moves[0]->target[k].node == 3);
     }
 }
-END_TEST
 
-START_TEST(test_replace__of_who_was_unregistered_and_is_needed)
+TEST(test_replace__of_who_was_unregistered_and_is_needed)
 {
     create("one", 3, 1);
     unregister(3);
@@ -303,11 +280,10 @@ START_TEST(test_replace__of_who_was_unregistered_and_is_needed)
     ck_assert_int_gt(join(3, 9), 0);
     ck_assert_ptr_null(image_broker_config(image, 3, REPLACE_KEY));
 }
-END_TEST
 
 /* A broker loses its disk before it has any replica, or is unregistered and
  * returns with an empty disk. */
-START_TEST(test_replace__of_who_joined_and_has_nothing)
+TEST(test_replace__of_who_joined_and_has_nothing)
 {
     int64_t first = join(4, 4);
     ck_assert_int_gt(first, 0);
@@ -319,12 +295,32 @@ START_TEST(test_replace__of_who_joined_and_has_nothing)
     const struct image_joined *joined;
     ck_assert_int_eq(image_all_joined(image, &joined), 1);
 }
-END_TEST
+
+TEST(test_replace__reuses_an_id_when_no_new_one_may_join)
+{
+    struct buffer b = {0};
+    char address[] = "h:1";
+    record_batch_begin(&b);
+    for (int i = 0; i < LIMIT_JOINED; i++) {
+        record_put_joined(
+            &b, &(struct image_joined){.node = 100 + i,
+                                       .directory = {{1}},
+                                       .replica = (replica_id)(100 + i),
+                                       .address = address});
+    }
+    apply(&b);
+    buffer_free(&b);
+    ck_assert_int_eq(join(4, 9), 0);
+    ck_assert_ptr_nonnull(strstr(answer.sentence, "id of a removed broker"));
+    all_silent = true;
+    ck_assert_int_gt(join(100, 9), 0);
+    all_silent = false;
+}
 
 /* Lost replicas get new ids on the same brokers, in the same order. Partitions
  * without a majority are unchanged, as are the replicas of brokers that got no
  * new disk. */
-START_TEST(test_restore__gives_new_ids)
+TEST(test_restore__gives_new_ids)
 {
     create("a", 6, 3);
     create("one", 3, 1);
@@ -357,9 +353,8 @@ START_TEST(test_restore__gives_new_ids)
     restore(); /* starts no further moves */
     ck_assert_int_eq(image_moves(image, &moves), 6);
 }
-END_TEST
 
-START_TEST(test_restore__starts_small_partitions_before_large_ones)
+TEST(test_restore__starts_small_partitions_before_large_ones)
 {
     enum { LARGE = 2 * LIMIT_LARGE_MOVES, SMALL = 100 };
     static struct cluster_disks reported;
@@ -385,7 +380,6 @@ START_TEST(test_restore__starts_small_partitions_before_large_ones)
     restore();
     ck_assert_int_eq(image_moves(image, &moves), SMALL + LIMIT_LARGE_MOVES - 1);
 }
-END_TEST
 
 /* ---- lost majorities ----------------------------------------------------- */
 static enum majority majority; /* what the replicas report */
@@ -431,7 +425,7 @@ static void lose_disk(node_id node)
 }
 
 /* Recovery is allowed only if no other replicas can continue. */
-START_TEST(test_recover__is_refused_while_others_may_come_back)
+TEST(test_recover__is_refused_while_others_may_come_back)
 {
     create("a", 1, 3);
     ck_assert_int_eq(recover("a"), KAFKA_ELECTION_NOT_NEEDED);
@@ -462,29 +456,22 @@ START_TEST(test_recover__is_refused_while_others_may_come_back)
     ck_assert_int_eq(recover("a"), KAFKA_NONE);
     ck_assert_int_eq(image_moves(image, &moves), 1);
 }
-END_TEST
 
-/* The replicas decide whether a majority is lost, because the metadata lists
- * learners like voters and learns of changes late. */
-START_TEST(test_recover__replicas_know_who_votes)
+TEST(test_recover__of_none)
 {
-    const node_id left[] = {3, 2};
-    create("a", 1, 3);
-    create("b", 1, 3);
-    lose_disk(1);
-    majority = MAJORITY_LOST;
-    ck_assert_int_eq(recover_from("a", left, 2), KAFKA_NONE);
-    lose_disk(2);
-    majority = MAJORITY_LEFT;
-    ck_assert_int_eq(recover_from("b", left, 1),
-                     KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE);
-    majority = MAJORITY_UNKNOWN;
+    create("one", 3, 1);
+    create("two", 1, 2);
+    for (node_id node = 1; node <= 3; node++) {
+        lose_disk(node);
+    }
+    ck_assert_int_eq(recover("one"), KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE);
+    ck_assert_int_eq(recover("two"), KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE);
+    ck_assert_int_eq(recover("none"), KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
 }
-END_TEST
 
 /* Two of five replicas survive. Once both have reported, the longer log wins.
  * The other replica keeps its id and catches up. */
-START_TEST(test_recover__of_several)
+TEST(test_recover__of_several)
 {
     put_broker(4, 4, true);
     put_broker(5, 5, true);
@@ -518,10 +505,9 @@ START_TEST(test_recover__of_several)
         ck_assert_int_eq(moves[0]->alone == p->replicas[k].id, node == 5);
     }
 }
-END_TEST
 
 /* Its broker deletes a replica that the metadata does not list. */
-START_TEST(test_recover__keeps_a_survivor_that_a_move_was_adding)
+TEST(test_recover__keeps_a_survivor_that_a_move_was_adding)
 {
     const node_id target[] = {1, 3, 4}, survivors[] = {4, 2};
     const struct metadata_move move = {
@@ -543,23 +529,26 @@ START_TEST(test_recover__keeps_a_survivor_that_a_move_was_adding)
     ck_assert_int_eq(image_moves(image, &moves), 1);
     ck_assert_uint_ne(moves[0]->given[0].id, moves[0]->alone);
 }
-END_TEST
 
-START_TEST(test_recover__of_none)
+/* The replicas decide whether a majority is lost, because the metadata lists
+ * learners like voters and learns of changes late. */
+TEST(test_recover__replicas_know_who_votes)
 {
-    create("one", 3, 1);
-    create("two", 1, 2);
-    for (node_id node = 1; node <= 3; node++) {
-        lose_disk(node);
-    }
-    ck_assert_int_eq(recover("one"), KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE);
-    ck_assert_int_eq(recover("two"), KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE);
-    ck_assert_int_eq(recover("none"), KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
+    const node_id left[] = {3, 2};
+    create("a", 1, 3);
+    create("b", 1, 3);
+    lose_disk(1);
+    majority = MAJORITY_LOST;
+    ck_assert_int_eq(recover_from("a", left, 2), KAFKA_NONE);
+    lose_disk(2);
+    majority = MAJORITY_LEFT;
+    ck_assert_int_eq(recover_from("b", left, 1),
+                     KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE);
+    majority = MAJORITY_UNKNOWN;
 }
-END_TEST
 
 /* The recovered replica is lost too, before others have copied it. */
-START_TEST(test_recover__once_more)
+TEST(test_recover__once_more)
 {
     create("a", 1, 2);
     const struct image_partition *p =
@@ -586,7 +575,6 @@ START_TEST(test_recover__once_more)
         ck_assert(!image_is_lost(image, &moves[0]->target[k]));
     }
 }
-END_TEST
 
 static void collect(void *arg, const uint8_t *record, size_t size)
 {
@@ -602,7 +590,7 @@ static void load_one(void *arg, const uint8_t *record, size_t size)
 
 /* A snapshot records the lost replicas, even after the disk was replaced
  * twice. */
-START_TEST(test_replace__is_in_the_dump)
+TEST(test_replace__is_in_the_dump)
 {
     struct buffer one = {0}, two = {0};
     create("a", 1, 3);
@@ -631,10 +619,9 @@ START_TEST(test_replace__is_in_the_dump)
     buffer_free(&one);
     buffer_free(&two);
 }
-END_TEST
 
 /* Brokers of older releases would not understand a disk replacement. */
-START_TEST(test_replace__needs_its_level)
+TEST(test_replace__needs_its_level)
 {
     teardown();
     setup_at(LEVEL_DISKS - 1);
@@ -646,35 +633,4 @@ START_TEST(test_replace__needs_its_level)
     unregister(1);
     unregister(3);
     ck_assert_int_eq(join(1, 9) > 0 && join(3, 9) > 0, 0);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("replace");
-    TCase *t = tcase_create("replace");
-    tcase_add_checked_fixture(t, setup, teardown);
-    tcase_add_test(t, test_replace__is_asked_for);
-    tcase_add_test(t, test_replace__is_over_when_the_old_disk_comes);
-    tcase_add_test(t, test_replace__by_itself_where_nobody_needs_the_disk);
-    tcase_add_test(t, test_replace__of_who_was_unregistered);
-    tcase_add_test(t, test_replace__of_who_was_unregistered_and_is_needed);
-    tcase_add_test(t, test_replace__of_who_joined_and_has_nothing);
-    tcase_add_test(t, test_replace__reuses_an_id_when_no_new_one_may_join);
-    tcase_add_test(t, test_restore__gives_new_ids);
-    tcase_add_test(t, test_restore__starts_small_partitions_before_large_ones);
-    tcase_add_test(t, test_recover__is_refused_while_others_may_come_back);
-    tcase_add_test(t, test_recover__of_none);
-    tcase_add_test(t, test_recover__of_several);
-    tcase_add_test(t, test_recover__keeps_a_survivor_that_a_move_was_adding);
-    tcase_add_test(t, test_recover__replicas_know_who_votes);
-    tcase_add_test(t, test_recover__once_more);
-    tcase_add_test(t, test_replace__is_in_the_dump);
-    tcase_add_test(t, test_replace__needs_its_level);
-    suite_add_tcase(s, t);
-    SRunner *runner = srunner_create(s);
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

@@ -1,9 +1,7 @@
 /* What a change would delete or expose. */
-#include <check.h>
-#include <stdlib.h>
-
 #include "metadata/risk/risk.h"
 #include "metadata/security/roles.h"
+#include "tests/unit/support/runner/test.h"
 
 static struct arena arena;
 static struct risks found;
@@ -40,7 +38,10 @@ static void assess(struct risk_settings before, struct setting change)
     risk_of_settings(fresh(), &before, &after);
 }
 
-START_TEST(test_every_key__declares_whether_it_can_delete_data)
+TEST_CASE("risk", .teardown = teardown);
+
+TEST(test_every_key__declares_whether_it_can_delete_data, CONFIG_TOPIC,
+     CONFIG_USER + 1)
 {
     const struct config_key *keys;
     for (int i = 0, n = config_keys((enum config_scope)_i, &keys); i < n; i++) {
@@ -53,7 +54,6 @@ START_TEST(test_every_key__declares_whether_it_can_delete_data)
                                        .scope = CONFIG_BROKER};
     ck_assert_int_eq(risk_declaration(&new_key), RISK_UNDECLARED);
 }
-END_TEST
 
 #define OWN(key, value)      \
     {                        \
@@ -128,7 +128,8 @@ static const struct {
     {{{0}}, {RISK_CLUSTER, "tier.adopt.discard", "a"}, "only copy", false},
 };
 
-START_TEST(test_settings__are_risky_if_the_effective_value_keeps_less)
+TEST(test_settings__are_risky_if_the_effective_value_keeps_less, 0,
+     sizeof cases / sizeof *cases)
 {
     struct risk_settings before = {0};
     for (int i = 0; i < 2 && cases[_i].before[i].key != NULL; i++) {
@@ -140,9 +141,8 @@ START_TEST(test_settings__are_risky_if_the_effective_value_keeps_less)
                                         : found.first == NULL);
     ck_assert_int_eq(found.jobs_key != NULL, cases[_i].drops_jobs);
 }
-END_TEST
 
-START_TEST(test_unknown_defaults_and_topics__count_as_the_worst_case)
+TEST(test_unknown_defaults_and_topics__count_as_the_worst_case)
 {
     struct risk_settings s = {.unknown_defaults = true};
     risk_settings_set(&s, RISK_OWN, "retention.ms", "1", &arena);
@@ -155,9 +155,8 @@ START_TEST(test_unknown_defaults_and_topics__count_as_the_worst_case)
         (struct setting){RISK_BROKER, "log.cleaner.delete.retention.ms", "1"});
     ck_assert(reports("in topics that use the default"));
 }
-END_TEST
 
-START_TEST(test_jobs__are_summed_up_to_the_cut)
+TEST(test_jobs__are_summed_up_to_the_cut)
 {
     const struct risk_jobs jobs[] = {{"a", "t", 0, 10, 5, 3, 12},
                                      {"a", "t", 1, 10, 5, 4, INT64_MAX},
@@ -173,7 +172,6 @@ START_TEST(test_jobs__are_summed_up_to_the_cut)
     ck_assert(reports("group c can lose up to 1 pending job in topic u."));
     ck_assert_ptr_null(found.first->next->next);
 }
-END_TEST
 
 static struct acl on_topic(enum acl_pattern pattern, const char *name)
 {
@@ -195,7 +193,7 @@ static bool exposes(struct acl removed, struct acl kept)
     return found.first != NULL;
 }
 
-START_TEST(test_acls__expose_by_a_removed_deny_or_the_last_acl)
+TEST(test_acls__expose_by_a_removed_deny_or_the_last_acl)
 {
     struct acl acl = on_topic(ACL_LITERAL, "shop");
     const struct acl prefix = on_topic(ACL_PREFIXED, "shop"),
@@ -208,7 +206,6 @@ START_TEST(test_acls__expose_by_a_removed_deny_or_the_last_acl)
     risk_of_acl_removal(fresh(), &acl, NULL, NULL);
     ck_assert(reports("Deny") && found.first->kind == RISK_ACCESS);
 }
-END_TEST
 
 static void add_rule(struct acls *acls, enum acl_permission permission,
                      const char *principal, const char *host, const char *name)
@@ -223,7 +220,7 @@ static void add_rule(struct acls *acls, enum acl_permission permission,
     ck_assert(acls_add(acls, &acl));
 }
 
-START_TEST(test_a_new_name__names_the_users_that_gain_access)
+TEST(test_a_new_name__names_the_users_that_gain_access)
 {
     struct acls acls = {0};
     add_rule(&acls, ACL_ALLOW, "User:ann", "*", "pay");
@@ -252,7 +249,6 @@ START_TEST(test_a_new_name__names_the_users_that_gain_access)
     ck_assert(reports("Compare the ACLs"));
     acls_clear(&acls);
 }
-END_TEST
 
 static void add_member(struct acls *acls, const char *role, const char *member)
 {
@@ -260,7 +256,7 @@ static void add_member(struct acls *acls, const char *role, const char *member)
     ck_assert(acls_add(acls, &acl));
 }
 
-START_TEST(test_a_new_name__resolves_roles)
+TEST(test_a_new_name__resolves_roles)
 {
     struct acls acls = {0};
     add_rule(&acls, ACL_ALLOW, "Role:old", "*", "old");
@@ -283,9 +279,8 @@ START_TEST(test_a_new_name__resolves_roles)
     ck_assert(reports("Group:0 and 999 more may not read topic pay"));
     acls_clear(&acls);
 }
-END_TEST
 
-START_TEST(test_a_new_name__combines_the_groups_of_a_token)
+TEST(test_a_new_name__combines_the_groups_of_a_token)
 {
     struct acls acls = {0};
     add_rule(&acls, ACL_ALLOW, "Role:staff", "*", "*");
@@ -300,30 +295,4 @@ START_TEST(test_a_new_name__combines_the_groups_of_a_token)
     risk_of_new_name(fresh(), &acls, false, "pay", "old");
     ck_assert_ptr_null(found.first);
     acls_clear(&acls);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("risk");
-    TCase *tc = tcase_create("risk");
-    tcase_add_checked_fixture(tc, NULL, teardown);
-    tcase_add_loop_test(tc, test_every_key__declares_whether_it_can_delete_data,
-                        CONFIG_TOPIC, CONFIG_USER + 1);
-    tcase_add_loop_test(
-        tc, test_settings__are_risky_if_the_effective_value_keeps_less, 0,
-        sizeof cases / sizeof *cases);
-    tcase_add_test(tc,
-                   test_unknown_defaults_and_topics__count_as_the_worst_case);
-    tcase_add_test(tc, test_jobs__are_summed_up_to_the_cut);
-    tcase_add_test(tc, test_acls__expose_by_a_removed_deny_or_the_last_acl);
-    tcase_add_test(tc, test_a_new_name__names_the_users_that_gain_access);
-    tcase_add_test(tc, test_a_new_name__resolves_roles);
-    tcase_add_test(tc, test_a_new_name__combines_the_groups_of_a_token);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

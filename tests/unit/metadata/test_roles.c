@@ -1,6 +1,5 @@
 /* Tests roles: decisions against a model without roles, the cache of a caller's
  * roles, and memberships in the metadata. */
-#include <check.h>
 #include <stdio.h>
 
 #include "jepsen/support/random.h"
@@ -8,6 +7,7 @@
 #include "metadata/controller/feature_update.h"
 #include "metadata/image/record.h"
 #include "net/api/authorizer.h"
+#include "tests/unit/support/runner/test.h"
 
 #define COUNT(array) (sizeof(array) / sizeof *(array))
 #define NAMES(text) ((struct name_list){text, sizeof(text)})
@@ -95,7 +95,9 @@ static void copy_to_member(int user, const bool has_group[N], struct acls *out)
     }
 }
 
-START_TEST(test_decision__equals_acls_copied_to_the_members)
+TEST_CASE("roles", .timeout = 60, .teardown = teardown);
+
+TEST(test_decision__equals_acls_copied_to_the_members)
 {
     int by_role[2] = {0}; /* denied, allowed */
     prng_seed(&prng, 1);
@@ -138,10 +140,10 @@ START_TEST(test_decision__equals_acls_copied_to_the_members)
     ck_assert_int_gt(by_role[false], 1000);
     ck_assert_int_gt(by_role[true], 1000);
 }
-END_TEST
 
 /* ---- a caller's roles ---------------------------------------------------- */
-START_TEST(test_roles__are_sorted_and_unique)
+
+TEST(test_roles__are_sorted_and_unique)
 {
     set_member("web", "User:bob", true);
     set_member("web", "Group:dev", true);
@@ -156,9 +158,8 @@ START_TEST(test_roles__are_sorted_and_unique)
         roles_named_groups(&acls, NAMES("x\0dev\0de\0bob"), &arena),
         NAMES("dev\0bob")));
 }
-END_TEST
 
-START_TEST(test_cache__follows_every_change)
+TEST(test_cache__follows_every_change)
 {
     struct role_cache cache = {0};
 #define CACHED() role_cache_get(&cache, &acls, WIRE_STR("bob"), NAMES("dev"))
@@ -172,9 +173,8 @@ START_TEST(test_cache__follows_every_change)
     ck_assert(name_list_equal(CACHED(), NO_NAMES));
     role_cache_clear(&cache);
 }
-END_TEST
 
-START_TEST(test_super_users__name_roles)
+TEST(test_super_users__name_roles)
 {
     const char *list = "User:admin; Role:ops ;Group:dev;Role:";
     ck_assert(authorizer_is_super(list, WIRE_STR("bob"), NAMES("a\0ops")));
@@ -182,7 +182,6 @@ START_TEST(test_super_users__name_roles)
     ck_assert(!authorizer_is_super(list, WIRE_STR("bob"),
                                    NAMES("admin\0dev\0op\0ops2")));
 }
-END_TEST
 
 /* ---- in the metadata ----------------------------------------------------- */
 static struct image *image;
@@ -219,7 +218,7 @@ static enum kafka_error change(struct acl acl, bool there)
     return error;
 }
 
-START_TEST(test_memberships__have_one_form)
+TEST(test_memberships__have_one_form)
 {
     static const char *const members[] = {"User:*", "Group:*",
                                           "User:", "Role:b", "user:bob"};
@@ -248,7 +247,6 @@ START_TEST(test_memberships__have_one_form)
     ck_assert_int_eq(image_acls(image)->memberships.n, 1);
     image_free(image);
 }
-END_TEST
 
 /* As an earlier release could have stored it. */
 static void store(const struct acl *acl)
@@ -260,7 +258,7 @@ static void store(const struct acl *acl)
     buffer_free(&b);
 }
 
-START_TEST(test_memberships__do_not_begin_with_an_upgrade)
+TEST(test_memberships__do_not_begin_with_an_upgrade)
 {
     char why[160];
     struct role_cache cache = {0};
@@ -284,25 +282,4 @@ START_TEST(test_memberships__do_not_begin_with_an_upgrade)
         NAMES("ops")));
     role_cache_clear(&cache);
     image_free(image);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("roles");
-    TCase *t = tcase_create("roles");
-    tcase_add_checked_fixture(t, NULL, teardown);
-    tcase_set_timeout(t, 60);
-    tcase_add_test(t, test_decision__equals_acls_copied_to_the_members);
-    tcase_add_test(t, test_roles__are_sorted_and_unique);
-    tcase_add_test(t, test_cache__follows_every_change);
-    tcase_add_test(t, test_super_users__name_roles);
-    tcase_add_test(t, test_memberships__have_one_form);
-    tcase_add_test(t, test_memberships__do_not_begin_with_an_upgrade);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_ENV);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed != 0;
 }

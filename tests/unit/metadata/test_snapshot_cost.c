@@ -1,7 +1,5 @@
 /* When three simulated brokers with many topics write metadata snapshots, and
  * what a restart makes of the changes that only the log holds. */
-#include <check.h>
-
 #include "base/assert.h"
 #include "broker/broker_impl.h"
 #include "metadata/member/stored_files.h"
@@ -12,6 +10,7 @@
 #include "schema/incremental_alter_configs.h"
 #include "schema/produce.h"
 #include "tests/unit/support/disk_search.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/unit_broker.h"
 #include "tests/unit/support/unit_client.h"
 
@@ -144,8 +143,10 @@ static void change_topics(void)
     }
 }
 
+TEST_CASE("snapshot_cost", .timeout = 300);
+
 /* The same limit holds for N and for 10 N topics. */
-START_TEST(test_changes__cost_no_snapshot_each)
+TEST(test_changes__cost_no_snapshot_each, 0, 2)
 {
     begin(_i == 0 ? N : 10 * N, "");
     uint64_t index = snapshot_index(0);
@@ -156,9 +157,8 @@ START_TEST(test_changes__cost_no_snapshot_each)
     ck_assert_uint_eq(snapshot_index(0), index);
     end();
 }
-END_TEST
 
-START_TEST(test_snapshot__is_due_by_size_by_age_and_at_a_stop)
+TEST(test_snapshot__is_due_by_size_by_age_and_at_a_stop)
 {
     begin(N, "connections.max.idle.ms=3600000\n");
     uint64_t index = snapshot_index(0);
@@ -186,9 +186,8 @@ START_TEST(test_snapshot__is_due_by_size_by_age_and_at_a_stop)
     ck_assert_uint_ge(snapshot_index(1), version);
     end();
 }
-END_TEST
 
-START_TEST(test_replaced_secret__is_erased_in_time)
+TEST(test_replaced_secret__is_erased_in_time)
 {
     static const char old_salt[] = "b2xkLXNhbHQh"; /* in base64 */
     begin(N, "log.erase.interval.ms=30000\n");
@@ -203,7 +202,6 @@ START_TEST(test_replaced_secret__is_erased_in_time)
     }
     end();
 }
-END_TEST
 
 static const struct image_topic *topic_of(int broker, int topic)
 {
@@ -213,7 +211,7 @@ static const struct image_topic *topic_of(int broker, int topic)
 
 /* Broker 2 misses the changes, which the others' erasure moves in their WALs.
  */
-START_TEST(test_power_loss__keeps_the_changes_in_the_log)
+TEST(test_power_loss__keeps_the_changes_in_the_log)
 {
     begin(N, "log.erase.interval.ms=30000\n");
     sim_node_crash(units[2].node, SIM_DROP_ALL);
@@ -233,7 +231,6 @@ START_TEST(test_power_loss__keeps_the_changes_in_the_log)
     }
     end();
 }
-END_TEST
 
 static int topic_on_broker_0(void)
 {
@@ -264,7 +261,7 @@ static void produce(int topic, int32_t size)
     batch_builder_free(&builder);
 }
 
-START_TEST(test_busy_neighbor__gets_the_wal_back)
+TEST(test_busy_neighbor__gets_the_wal_back)
 {
     begin(N,
           "wal.file.bytes=1048576\nwal.bytes.max=4194304\n"
@@ -280,10 +277,9 @@ START_TEST(test_busy_neighbor__gets_the_wal_back)
     ck_assert_uint_lt(sim_now_ns(sim) - begun, 10 * SIM_S);
     end();
 }
-END_TEST
 
 /* The snapshot has a retention that would delete the record. */
-START_TEST(test_restart__deletes_nothing_by_an_old_setting)
+TEST(test_restart__deletes_nothing_by_an_old_setting)
 {
     begin(N, "log.retention.check.interval.ms=1000\n");
     int topic = topic_on_broker_0();
@@ -308,7 +304,6 @@ START_TEST(test_restart__deletes_nothing_by_an_old_setting)
     ck_assert_int_eq(partition_log_start(p).v, 0);
     end();
 }
-END_TEST
 
 static enum kafka_error coordinator_state(int broker)
 {
@@ -317,7 +312,7 @@ static enum kafka_error coordinator_state(int broker)
     return replicated_state(coordinator_log(s->coordinator), 0, &state);
 }
 
-START_TEST(test_restart__coordinator_waits_for_the_metadata)
+TEST(test_restart__coordinator_waits_for_the_metadata)
 {
     begin(N,
           "offsets.topic.num.partitions=1\n"
@@ -340,7 +335,6 @@ START_TEST(test_restart__coordinator_waits_for_the_metadata)
     ck_assert_int_eq(coordinator_state(a.node_id), KAFKA_NONE);
     end();
 }
-END_TEST
 
 static void delete_snapshot(struct env *env, void *arg)
 {
@@ -350,7 +344,7 @@ static void delete_snapshot(struct env *env, void *arg)
     ck_assert_int_eq(env_file_unlink(env, path), ERR_OK);
 }
 
-START_TEST(test_deleted_snapshot__is_restored_at_once)
+TEST(test_deleted_snapshot__is_restored_at_once)
 {
     char path[LIMIT_PATH];
     begin(N, "");
@@ -361,26 +355,4 @@ START_TEST(test_deleted_snapshot__is_restored_at_once)
     snapshot_path("/data", (log_index){snapshot_index(0)}, path);
     ck_assert_int_gt(sim_disk_durable(units[0].node, path, NULL), 0);
     end();
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("snapshot_cost");
-    TCase *c = tcase_create("snapshot_cost");
-    tcase_set_timeout(c, 300);
-    tcase_add_loop_test(c, test_changes__cost_no_snapshot_each, 0, 2);
-    tcase_add_test(c, test_snapshot__is_due_by_size_by_age_and_at_a_stop);
-    tcase_add_test(c, test_replaced_secret__is_erased_in_time);
-    tcase_add_test(c, test_power_loss__keeps_the_changes_in_the_log);
-    tcase_add_test(c, test_busy_neighbor__gets_the_wal_back);
-    tcase_add_test(c, test_restart__deletes_nothing_by_an_old_setting);
-    tcase_add_test(c, test_restart__coordinator_waits_for_the_metadata);
-    tcase_add_test(c, test_deleted_snapshot__is_restored_at_once);
-    suite_add_tcase(suite, c);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

@@ -1,10 +1,10 @@
 /* A change of many items on a broker that leads the metadata alone. */
-#include <check.h>
 #include <stdio.h>
 
 #include "broker/shard/shard.h"
 #include "metadata/limits.h"
 #include "raft/limits.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/unit_broker.h"
 
 #define N (3 * LIMIT_TURN_STEPS)
@@ -73,7 +73,9 @@ static void run_with_names(int last, void (*begin)(struct env *env, void *arg))
     sim_free(sim);
 }
 
-START_TEST(test_parts__the_loop_turns_between_them)
+TEST_CASE("parts", .timeout = 60);
+
+TEST(test_parts__the_loop_turns_between_them)
 {
     run_with_names(N - 1, call_delete);
     for (int i = 0; i < N; i++) {
@@ -81,9 +83,8 @@ START_TEST(test_parts__the_loop_turns_between_them)
     }
     ck_assert_int_ge(turns, N / LIMIT_METADATA_PART - 1);
 }
-END_TEST
 
-START_TEST(test_parts__a_name_comes_again_turns_later)
+TEST(test_parts__a_name_comes_again_turns_later)
 {
     run_with_names(0, call_delete);
     for (int i = 0; i < N; i++) {
@@ -93,7 +94,6 @@ START_TEST(test_parts__a_name_comes_again_turns_later)
     }
     ck_assert_int_ge(turns, N / LIMIT_TURN_STEPS - 1);
 }
-END_TEST
 
 static struct metadata_call later;
 static bool deleted;
@@ -129,11 +129,10 @@ static void delete_then_create(struct env *env, void *arg)
     metadata_create_topics(m, &last, 1, false, 20000, &later);
 }
 
-START_TEST(test_parts__a_later_change_waits_for_the_last_part)
+TEST(test_parts__a_later_change_waits_for_the_last_part)
 {
     run_with_names(N - 1, delete_then_create);
 }
-END_TEST
 
 static void on_abandoned(struct metadata_call *answer)
 {
@@ -153,25 +152,7 @@ static void delete_and_disconnect(struct env *env, void *arg)
     gone = true;
 }
 
-START_TEST(test_parts__stop_when_the_client_is_gone)
+TEST(test_parts__stop_when_the_client_is_gone)
 {
     run_with_names(N - 1, delete_and_disconnect);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("parts");
-    TCase *c = tcase_create("parts");
-    tcase_set_timeout(c, 60);
-    tcase_add_test(c, test_parts__the_loop_turns_between_them);
-    tcase_add_test(c, test_parts__a_name_comes_again_turns_later);
-    tcase_add_test(c, test_parts__a_later_change_waits_for_the_last_part);
-    tcase_add_test(c, test_parts__stop_when_the_client_is_gone);
-    suite_add_tcase(suite, c);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

@@ -1,10 +1,8 @@
 /* The tier settings that an earlier release has stored take no effect. */
-#include <check.h>
-#include <stdlib.h>
-
 #include "base/arena.h"
 #include "metadata/image/record.h"
 #include "metadata/tier/tier_settings.h"
+#include "tests/unit/support/runner/test.h"
 
 static struct image *image;
 static struct broker_config *config;
@@ -65,7 +63,9 @@ static const char *alter(const char *key, const char *value)
     return message;
 }
 
-START_TEST(test_upgrade__only_a_new_request_tiers_a_topic)
+TEST_CASE("all", .timeout = 120);
+
+TEST(test_upgrade__only_a_new_request_tiers_a_topic)
 {
     char why[256];
     image = image_new();
@@ -91,19 +91,4 @@ START_TEST(test_upgrade__only_a_new_request_tiers_a_topic)
     image_free(image);
     broker_config_free(config);
     arena_free(&arena);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("tier_settings");
-    TCase *tc = tcase_create("all");
-    tcase_set_timeout(tc, 120);
-    tcase_add_test(tc, test_upgrade__only_a_new_request_tiers_a_topic);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

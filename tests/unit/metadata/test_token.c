@@ -1,6 +1,5 @@
 /* Delegation tokens in the metadata: permissions, expiry by the controller's
  * clock, and snapshots. */
-#include <check.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -8,6 +7,7 @@
 #include "metadata/controller/decide.h"
 #include "metadata/image/record.h"
 #include "metadata/limits.h"
+#include "tests/unit/support/runner/test.h"
 
 static struct image *image;
 static struct prng prng;
@@ -96,7 +96,9 @@ static int64_t ends(const char *id)
     return t == NULL ? -1 : t->expires_ms - now_ms;
 }
 
-START_TEST(test_tokens)
+TEST_CASE("token", .setup = setup, .teardown = teardown);
+
+TEST(test_tokens)
 {
     rise(LEVEL_AUDIT - 1);
     ck_assert_int_eq(run("alice", TOKEN_CREATE, "a", 500),
@@ -122,7 +124,6 @@ START_TEST(test_tokens)
     ck_assert_int_eq(ends("b"), -1);
     ck_assert_int_eq(image_tokens(image)->n, 1);
 }
-END_TEST
 
 static void copy(void *arg, const uint8_t *record, size_t size)
 {
@@ -131,7 +132,7 @@ static void copy(void *arg, const uint8_t *record, size_t size)
         ERR_OK);
 }
 
-START_TEST(test_tokens__are_kept)
+TEST(test_tokens__are_kept)
 {
     rise(LEVEL_AUDIT);
     ck_assert_int_eq(run("alice", TOKEN_CREATE, "a", 500), KAFKA_NONE);
@@ -157,11 +158,10 @@ START_TEST(test_tokens__are_kept)
     ck_assert_int_eq(image_tokens(image)->n, 0);
     ck_assert_uint_eq(image_tokens(image)->bytes, 0);
 }
-END_TEST
 
 /* Tokens are limited, because every shard and snapshot holds all of them and
  * some never expire. */
-START_TEST(test_tokens__have_a_bound)
+TEST(test_tokens__have_a_bound)
 {
     static char name[60001], id[16], x[] = "x", *renewers[LIMIT_TOKEN_RENEWERS];
     memset(name, 'n', sizeof name - 1);
@@ -194,21 +194,4 @@ START_TEST(test_tokens__have_a_bound)
     }
     ck_assert_int_eq(tokens_find(image_tokens(image), "1")->expires_ms,
                      INT64_MAX);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("token");
-    TCase *t = tcase_create("token");
-    tcase_add_checked_fixture(t, setup, teardown);
-    tcase_add_test(t, test_tokens);
-    tcase_add_test(t, test_tokens__are_kept);
-    tcase_add_test(t, test_tokens__have_a_bound);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_ENV);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed != 0;
 }

@@ -1,10 +1,9 @@
 /* The controller's decisions on deleted and renamed topics, and their image. */
-#include <check.h>
-
 #include "metadata/controller/decide.h"
 #include "metadata/image/record.h"
 #include "metadata/limits.h"
 #include "metadata/placement/drain.h"
+#include "tests/unit/support/runner/test.h"
 
 static struct image *image;
 static struct prng prng;
@@ -84,7 +83,9 @@ static bool is_kept(struct uuid id)
     return image_stored_topic(image, &id) != NULL;
 }
 
-START_TEST(test_deleted__level_internal_topics_and_names)
+TEST_CASE("topic_history", .timeout = 900, .setup = begin, .teardown = end);
+
+TEST(test_deleted__level_internal_topics_and_names)
 {
     const char *const bad[] = {"", "a b", "a.b", "a_b", "__consumer_offsets"};
     ck_assert(!is_kept(create_deleted("t", 1, 1)));
@@ -99,9 +100,8 @@ START_TEST(test_deleted__level_internal_topics_and_names)
                                        bad[i], &result));
     }
 }
-END_TEST
 
-START_TEST(test_deleted__the_oldest_goes_at_the_limit)
+TEST(test_deleted__the_oldest_goes_at_the_limit)
 {
     set_level(LEVEL_LINKS);
     struct uuid first = create_deleted("t", 1, 1);
@@ -110,9 +110,8 @@ START_TEST(test_deleted__the_oldest_goes_at_the_limit)
     struct uuid third = create_deleted("t", 1, 1);
     ck_assert(!is_kept(first) && is_kept(second) && is_kept(third));
 }
-END_TEST
 
-START_TEST(test_deleted__are_drained_and_never_block_a_removal)
+TEST(test_deleted__are_drained_and_never_block_a_removal)
 {
     const struct image_move *const *moves;
     set_level(LEVEL_LINKS);
@@ -130,7 +129,6 @@ START_TEST(test_deleted__are_drained_and_never_block_a_removal)
     apply();
     ck_assert(!is_kept(single) && !is_kept(everywhere) && is_kept(triple));
 }
-END_TEST
 
 static void change_at_random(void)
 {
@@ -176,7 +174,7 @@ static void collect(void *buffer, const uint8_t *record, size_t size)
 }
 
 /* A broker that was away must not take a renamed topic for a removed one. */
-START_TEST(test_history__a_snapshot_over_an_old_image_removes_no_data)
+TEST(test_history__a_snapshot_over_an_old_image_removes_no_data)
 {
     struct image *copy = image_new();
     set_level(LEVEL_LINKS);
@@ -194,24 +192,4 @@ START_TEST(test_history__a_snapshot_over_an_old_image_removes_no_data)
         buffer_free(&got);
     }
     image_free(copy);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("topic_history");
-    TCase *c = tcase_create("topic_history");
-    tcase_set_timeout(c, 900);
-    tcase_add_checked_fixture(c, begin, end);
-    tcase_add_test(c, test_deleted__level_internal_topics_and_names);
-    tcase_add_test(c, test_deleted__the_oldest_goes_at_the_limit);
-    tcase_add_test(c, test_deleted__are_drained_and_never_block_a_removal);
-    tcase_add_test(c,
-                   test_history__a_snapshot_over_an_old_image_removes_no_data);
-    suite_add_tcase(suite, c);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

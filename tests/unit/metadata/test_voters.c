@@ -1,8 +1,8 @@
 /* Which brokers vote on the metadata. */
-#include <check.h>
 #include <string.h>
 
 #include "metadata/controller/voters.h"
+#include "tests/unit/support/runner/test.h"
 
 /* Each string has one character per broker. States: d drained, x absent, n new,
  * + always a voter, - never a voter. */
@@ -29,7 +29,7 @@ static const struct {
     {"aaa", "---", "v.."},
 };
 
-START_TEST(test_voters__table)
+TEST(test_voters__table, 0, sizeof cases / sizeof *cases)
 {
     static const char *const racks[] = {NULL, "b", "c"};
     struct voter_candidate list[16] = {0};
@@ -52,9 +52,8 @@ START_TEST(test_voters__table)
     }
     ck_assert_str_eq(votes, cases[_i].votes);
 }
-END_TEST
 
-START_TEST(test_dedicated_controllers_vote_first)
+TEST(test_dedicated_controllers_vote_first, 0, 5)
 {
     static const struct {
         int controllers, voters;
@@ -73,19 +72,4 @@ START_TEST(test_dedicated_controllers_vote_first)
     ck_assert_int_eq(of_controllers, sizes[_i].controllers < n_voters
                                          ? sizes[_i].controllers
                                          : n_voters);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("voters");
-    TCase *c = tcase_create("voters");
-    tcase_add_loop_test(c, test_voters__table, 0, sizeof cases / sizeof *cases);
-    tcase_add_loop_test(c, test_dedicated_controllers_vote_first, 0, 5);
-    suite_add_tcase(s, c);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? 0 : 1;
 }

@@ -1,6 +1,5 @@
 /* The admin port's HTTP: heads of requests, and a server in the simulated
  * world, whose network cuts what is sent into pieces of any size. */
-#include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,6 +9,7 @@
 #include "monitoring/impl.h"
 #include "monitoring/limits.h"
 #include "tests/sim/sim_env.h"
+#include "tests/unit/support/runner/test.h"
 
 /* ---- heads --------------------------------------------------------------- */
 static struct http_request rq;
@@ -19,7 +19,9 @@ static size_t read_text(const char *text)
     return http_request_read(text, strlen(text), HTTP_PROBES, &rq);
 }
 
-START_TEST(test_http_request__reads_what_clients_send)
+TEST_CASE("http", .timeout = 60);
+
+TEST(test_http_request__reads_what_clients_send)
 {
     static const char curl[] =
         "GET /healthz?verbose&x=1 HTTP/1.1\r\nHost: a:9644\r\n"
@@ -45,9 +47,8 @@ START_TEST(test_http_request__reads_what_clients_send)
                       0);
     ck_assert(!rq.keep);
 }
-END_TEST
 
-START_TEST(test_http_request__refuses_what_it_cannot_serve)
+TEST(test_http_request__refuses_what_it_cannot_serve)
 {
     static const struct {
         const char *text;
@@ -71,7 +72,6 @@ START_TEST(test_http_request__refuses_what_it_cannot_serve)
         ck_assert(!rq.keep);
     }
 }
-END_TEST
 
 /* ---- a server ------------------------------------------------------------ */
 static struct sim *sim;
@@ -208,7 +208,7 @@ static const char *body_of(const struct client *c)
     return at + 4;
 }
 
-START_TEST(test_http_server__answers_one_after_the_other)
+TEST(test_http_server__answers_one_after_the_other, 1, 21)
 {
     begin((uint64_t)_i);
     struct client *c =
@@ -229,9 +229,8 @@ START_TEST(test_http_server__answers_one_after_the_other)
     ck_assert_int_eq(n_asked, 4);
     end();
 }
-END_TEST
 
-START_TEST(test_http_server__refuses_a_head_without_end)
+TEST(test_http_server__refuses_a_head_without_end, 1, 5)
 {
     begin((uint64_t)_i);
     static char text[LIMIT_HTTP_HEAD + 1000];
@@ -245,9 +244,8 @@ START_TEST(test_http_server__refuses_a_head_without_end)
     ck_assert(c->closed);
     end();
 }
-END_TEST
 
-START_TEST(test_http_server__closes_who_does_not_go_on)
+TEST(test_http_server__closes_who_does_not_go_on, 1, 5)
 {
     begin((uint64_t)_i);
     struct client *half = send_message(0, "GET /a HTTP/1.1\r\n");
@@ -270,9 +268,8 @@ START_TEST(test_http_server__closes_who_does_not_go_on)
     sim_run_for(sim, 1000 * SIM_MS);
     end();
 }
-END_TEST
 
-START_TEST(test_http_server__gives_the_place_of_the_idle_to_the_next)
+TEST(test_http_server__gives_the_place_of_the_idle_to_the_next, 1, 3)
 {
     begin((uint64_t)_i);
     for (int i = 0; i < CLIENTS - 1; i++) {
@@ -284,26 +281,4 @@ START_TEST(test_http_server__gives_the_place_of_the_idle_to_the_next)
     ck_assert_str_eq(body_of(last), "bbbbb");
     ck_assert(clients[3].closed && !clients[0].closed);
     end();
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("http");
-    TCase *t = tcase_create("http");
-    tcase_set_timeout(t, 60);
-    tcase_add_test(t, test_http_request__reads_what_clients_send);
-    tcase_add_test(t, test_http_request__refuses_what_it_cannot_serve);
-    tcase_add_loop_test(t, test_http_server__answers_one_after_the_other, 1,
-                        21);
-    tcase_add_loop_test(t, test_http_server__refuses_a_head_without_end, 1, 5);
-    tcase_add_loop_test(t, test_http_server__closes_who_does_not_go_on, 1, 5);
-    tcase_add_loop_test(
-        t, test_http_server__gives_the_place_of_the_idle_to_the_next, 1, 3);
-    suite_add_tcase(s, t);
-    SRunner *runner = srunner_create(s);
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

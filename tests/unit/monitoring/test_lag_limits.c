@@ -1,7 +1,5 @@
 /* The lag metrics of a broker that coordinates more consumer groups than the
  * metrics can hold. */
-#include <check.h>
-
 #include "base/assert.h"
 #include "monitoring/lag.h"
 #include "monitoring/limits.h"
@@ -10,6 +8,7 @@
 #include "schema/find_coordinator.h"
 #include "schema/join_group.h"
 #include "schema/offset_commit.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/unit_broker.h"
 #include "tests/unit/support/unit_client.h"
 
@@ -116,7 +115,9 @@ static void expect_once(const char *group)
                   group, groups, partitions);
 }
 
-START_TEST(test_lag__active_groups_come_first)
+TEST_CASE("lag_limits", .timeout = 300, .setup = begin, .teardown = end);
+
+TEST(test_lag__active_groups_come_first)
 {
     for (int i = 0; i < LIMIT_LAG_ROWS; i += PIPELINED) {
         for (int k = 0; k < PIPELINED; k++) {
@@ -137,9 +138,8 @@ START_TEST(test_lag__active_groups_come_first)
     ck_assert_uint_eq(lags.n_groups, LIMIT_LAG_ROWS);
     ck_assert_uint_eq(lags.left_out, 4); /* two groups and their offsets */
 }
-END_TEST
 
-START_TEST(test_lag__a_group_that_changes_between_passes_counts_once)
+TEST(test_lag__a_group_that_changes_between_passes_counts_once)
 {
     send_commit("starts");
     receive_commits(1);
@@ -157,22 +157,4 @@ START_TEST(test_lag__a_group_that_changes_between_passes_counts_once)
     sim_node_call(unit.node, 0, call_pass, NULL);
     expect_once("starts");
     expect_once("stops");
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("lag_limits");
-    TCase *c = tcase_create("lag_limits");
-    tcase_set_timeout(c, 300);
-    tcase_add_checked_fixture(c, begin, end);
-    tcase_add_test(c, test_lag__active_groups_come_first);
-    tcase_add_test(c,
-                   test_lag__a_group_that_changes_between_passes_counts_once);
-    suite_add_tcase(suite, c);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

@@ -1,6 +1,5 @@
 /* Checks that every metric is valid in the Prometheus text format 0.0.4 and
  * follows the Prometheus naming rules. */
-#include <check.h>
 #include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,6 +15,7 @@
 #include "schema/apis.h"
 #include "schema/metadata.h"
 #include "schema/produce.h"
+#include "tests/unit/support/runner/test.h"
 #include "tools/commands/debug/generate.h"
 
 /* A group called "g", 5 records and 2 s behind in the topic "t". */
@@ -307,7 +307,7 @@ static void check_page(const struct metric *m, const struct broker_stats *n)
     buffer_free(&page.text);
 }
 
-START_TEST(test_metrics__table_is_what_prometheus_reads)
+TEST(test_metrics__table_is_what_prometheus_reads)
 {
     struct broker_stats *n = some_numbers();
     for (int i = 0; i < n_metrics; i++) {
@@ -325,7 +325,6 @@ START_TEST(test_metrics__table_is_what_prometheus_reads)
     }
     broker_stats_free(n);
 }
-END_TEST
 
 static void check_label(const char *in, size_t n, const char *wanted)
 {
@@ -334,7 +333,7 @@ static void check_label(const char *in, size_t n, const char *wanted)
     mem_free(out);
 }
 
-START_TEST(test_page_label__is_utf8_whatever_clients_call_themselves)
+TEST(test_page_label__is_utf8_whatever_clients_call_themselves)
 {
     check_label("a\"b\n\xc3\xa9\xf0\x9f\x98\x80", 10,
                 "a\"b\n\xc3\xa9\xf0\x9f\x98\x80");
@@ -345,9 +344,8 @@ START_TEST(test_page_label__is_utf8_whatever_clients_call_themselves)
     check_label("\xed\xa0\x80", 3, "\\xed\\xa0\\x80"); /* surrogate */
     check_label("\xf4\x90\x80\x80", 4, "\\xf4\\x90\\x80\\x80");
 }
-END_TEST
 
-START_TEST(test_histogram__counts_at_and_below_its_steps)
+TEST(test_histogram__counts_at_and_below_its_steps)
 {
     struct histogram h = {0}, sum = {0};
     histogram_add(&h, 0);
@@ -362,7 +360,6 @@ START_TEST(test_histogram__counts_at_and_below_its_steps)
     ck_assert_uint_eq(sum.counts[0], 4);
     ck_assert_uint_eq(sum.sum_ns, 2 * h.sum_ns);
 }
-END_TEST
 
 /* ---- dashboards and alerts ----------------------------------------------- */
 static const struct metric *find(const char *name, size_t n)
@@ -419,7 +416,7 @@ static int check_query(const char *query)
     return n;
 }
 
-START_TEST(test_alerts__ask_for_what_there_is)
+TEST(test_alerts__ask_for_what_there_is)
 {
     for (int i = 0; i < n_alerts; i++) {
         const struct alert *a = &alerts[i];
@@ -433,9 +430,8 @@ START_TEST(test_alerts__ask_for_what_there_is)
     ck_assert_ptr_nonnull(strstr(text, "alert: FlotillaBrokerDown\n"));
     free(text);
 }
-END_TEST
 
-START_TEST(test_dashboard__has_a_panel_for_each_that_says_so)
+TEST(test_dashboard__has_a_panel_for_each_that_says_so)
 {
     char query[512];
     json_t *dashboard = generate_dashboard();
@@ -458,7 +454,6 @@ START_TEST(test_dashboard__has_a_panel_for_each_that_says_so)
     ck_assert_uint_gt(n, 20);
     json_decref(dashboard);
 }
-END_TEST
 
 /* ---- errors in responses ------------------------------------------------- */
 static int n_errors, last_error;
@@ -470,7 +465,7 @@ static void on_error(void *arg, int16_t code)
     last_error = code;
 }
 
-START_TEST(test_codec_errors__finds_them_at_any_depth)
+TEST(test_codec_errors__finds_them_at_any_depth)
 {
     struct produce_response_partition p[3] = {{0}};
     struct produce_response_topic t[2] = {
@@ -495,24 +490,4 @@ START_TEST(test_codec_errors__finds_them_at_any_depth)
     ck_assert_int_eq(n_errors, 0);
     codec_errors(&metadata_response_message, &m, 13, on_error, NULL);
     ck_assert_int_eq(n_errors, 1);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("metrics");
-    TCase *t = tcase_create("metrics");
-    tcase_add_test(t, test_metrics__table_is_what_prometheus_reads);
-    tcase_add_test(t,
-                   test_page_label__is_utf8_whatever_clients_call_themselves);
-    tcase_add_test(t, test_histogram__counts_at_and_below_its_steps);
-    tcase_add_test(t, test_alerts__ask_for_what_there_is);
-    tcase_add_test(t, test_dashboard__has_a_panel_for_each_that_says_so);
-    tcase_add_test(t, test_codec_errors__finds_them_at_any_depth);
-    suite_add_tcase(s, t);
-    SRunner *runner = srunner_create(s);
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

@@ -1,13 +1,12 @@
 /* A metrics scrape of a large topic takes many event loop iterations. It must
  * count each partition once, whatever happens in between. */
-#include <check.h>
-
 #include "broker/broker_impl.h"
 #include "monitoring/topics.h"
 #include "partition/partition_impl.h"
 #include "schema/apis.h"
 #include "schema/create_topics.h"
 #include "schema/delete_topics.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/unit_broker.h"
 #include "tests/unit/support/unit_client.h"
 
@@ -127,7 +126,9 @@ static void end(uint64_t records, size_t led)
     arena_free(&arena);
 }
 
-START_TEST(test_scrape__topics_before_it_come_or_go)
+TEST_CASE("scrape", .timeout = 300);
+
+TEST(test_scrape__topics_before_it_come_or_go, 0, 2)
 {
     begin();
     if (_i == 0) {
@@ -137,49 +138,28 @@ START_TEST(test_scrape__topics_before_it_come_or_go)
     }
     end(LARGE, LARGE);
 }
-END_TEST
 
-START_TEST(test_scrape__it_is_deleted)
+TEST(test_scrape__it_is_deleted)
 {
     begin();
     drop("large");
     end(0, 0);
 }
-END_TEST
 
-START_TEST(test_scrape__another_takes_its_name)
+TEST(test_scrape__another_takes_its_name)
 {
     begin();
     drop("large");
     create("large", 5);
     end(5, 5);
 }
-END_TEST
 
 /* A replica leaves during a scrape, before or after it was counted. No counter
  * may decrease. */
-START_TEST(test_scrape__a_replica_leaves)
+TEST(test_scrape__a_replica_leaves, 0, 2)
 {
     begin();
     struct partition_id id = id_of("large", _i == 0 ? 0 : LARGE - 1);
     on_shard(call_leave, &id);
     end(LARGE, LARGE - 1);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("scrape");
-    TCase *c = tcase_create("scrape");
-    tcase_set_timeout(c, 300);
-    tcase_add_loop_test(c, test_scrape__topics_before_it_come_or_go, 0, 2);
-    tcase_add_test(c, test_scrape__it_is_deleted);
-    tcase_add_test(c, test_scrape__another_takes_its_name);
-    tcase_add_loop_test(c, test_scrape__a_replica_leaves, 0, 2);
-    suite_add_tcase(suite, c);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

@@ -1,7 +1,5 @@
 /* A simulated broker's responses to clients that lack a permission. */
-#include <check.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/mem.h"
@@ -19,6 +17,7 @@
 #include "schema/fetch.h"
 #include "schema/find_coordinator.h"
 #include "schema/incremental_alter_configs.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/unit_broker.h"
 #include "tests/unit/support/unit_client.h"
 
@@ -164,9 +163,11 @@ static struct consumer_group_describe_response_group describe(void)
     return a.groups[0];
 }
 
+TEST_CASE("all", .timeout = 60);
+
 /* As in Kafka, describing the group fails, because the members' subscriptions
  * would reveal the name of the hidden topic. */
-START_TEST(test_group__is_hidden_with_its_topics)
+TEST(test_group__is_hidden_with_its_topics)
 {
     begin();
     create_topic("tea");
@@ -183,7 +184,6 @@ START_TEST(test_group__is_hidden_with_its_topics)
     ck_assert_int_eq(g.n_members, 0);
     end();
 }
-END_TEST
 
 static void send_fetch(int32_t wait_ms)
 {
@@ -210,7 +210,7 @@ static int16_t receive_fetch(void)
 }
 
 /* The permission is revoked while the fetch waits. */
-START_TEST(test_fetch__waits_with_its_rights)
+TEST(test_fetch__waits_with_its_rights)
 {
     begin();
     create_topic("tea");
@@ -225,7 +225,69 @@ START_TEST(test_fetch__waits_with_its_rights)
     ck_assert_int_eq(receive_fetch(), KAFKA_TOPIC_AUTHORIZATION_FAILED);
     end();
 }
-END_TEST
+
+/* Starts three brokers. The first client connects to the first broker, and the
+ * second client to the last. */
+static void begin_three(struct unit_broker units[3])
+{
+    static char properties[3][512];
+    sim = sim_new(1);
+    host = sim_node_add(sim, "host", 1);
+    sim_node_start(host, NULL, NULL);
+    for (int i = 0; i < 3; i++) {
+        char name[8];
+        snprintf(name, sizeof name, "b%d", i);
+        snprintf(
+            properties[i], sizeof properties[i],
+            "node.id=%d\nlisteners=PLAINTEXT://b%d:9092\n"
+            "peer.listener=b%d:9093\nseeds=b0:9093,b1:9093,b2:9093\n" GUARDED,
+            i + 1, i, i);
+        units[i] = (struct unit_broker){.properties = properties[i]};
+        unit_broker_start(sim, name, &units[i]);
+    }
+    for (int i = 0; i < 3; i++) {
+        ck_assert(sim_run_while_not(sim, unit_broker_is_ready, &units[i],
+                                    60 * SIM_S));
+    }
+    arena_init(&arena, 0);
+    client = clients;
+    unit_client_connect(&clients[0], sim, host, "b0:9092", &arena);
+    unit_client_connect(&clients[1], sim, host, "b2:9092", &arena);
+}
+
+/* The receiving broker does not know the topics yet. */
+TEST(test_delete__by_id_takes_the_right_where_a_broker_lags)
+{
+    struct unit_broker units[3];
+    begin_three(units);
+    allow_only("User:other", "theirs");
+    add_acl(ACL_CLUSTER, ACL_CLUSTER_NAME, "User:*", ACL_CREATE, ACL_ALLOW);
+    sim_run_for(sim, SIM_S);
+    sim_net_cut(sim, units[0].node, units[2].node);
+    sim_net_cut(sim, units[1].node, units[2].node);
+    sim_run_for(sim, 5 * SIM_S);
+    struct delete_topics_request_topic topics[] = {
+        {.name = WIRE_NULL_STR, .topic_id = create_topic("theirs")},
+        {.name = WIRE_NULL_STR},
+        {.name = WIRE_NULL_STR, .topic_id = {{1}}}};
+    topics[1].topic_id = create_topic("ours");
+    struct delete_topics_request q = {
+        .topics = topics, .n_topics = 3, .timeout_ms = 20000};
+    struct delete_topics_response a;
+    unit_client_send(&clients[1], API_DELETE_TOPICS, 6, &q);
+    sim_run_for(sim, SIM_S / 10);
+    sim_net_heal_all(sim);
+    unit_client_receive(&clients[1], API_DELETE_TOPICS, 6, &a);
+    ck_assert_int_eq(a.responses[0].error_code,
+                     KAFKA_TOPIC_AUTHORIZATION_FAILED);
+    ck_assert_int_lt(a.responses[0].name.n, 0);
+    ck_assert_int_eq(a.responses[1].error_code, KAFKA_NONE);
+    ck_assert_int_eq(a.responses[2].error_code, KAFKA_UNKNOWN_TOPIC_ID);
+    unit_client_close(&clients[0]);
+    unit_client_close(&clients[1]);
+    sim_free(sim);
+    arena_free(&arena);
+}
 
 static int16_t set_for_group(struct wire_str group, const char *ms)
 {
@@ -261,7 +323,7 @@ static bool group_has(struct wire_str group, const char *ms)
 
 /* A name with a NUL byte matches no ACL, so it must not be treated as the part
  * before the NUL. */
-START_TEST(test_names__do_not_end_at_a_zero_byte)
+TEST(test_names__do_not_end_at_a_zero_byte)
 {
     struct wire_str tea = {"tea\0x", 5}, plain = WIRE_STR("tea");
     begin();
@@ -300,86 +362,4 @@ START_TEST(test_names__do_not_end_at_a_zero_byte)
     (void)set_for_group(tea, "55000");
     ck_assert(group_has(plain, "50000"));
     end();
-}
-END_TEST
-
-/* Starts three brokers. The first client connects to the first broker, and the
- * second client to the last. */
-static void begin_three(struct unit_broker units[3])
-{
-    static char properties[3][512];
-    sim = sim_new(1);
-    host = sim_node_add(sim, "host", 1);
-    sim_node_start(host, NULL, NULL);
-    for (int i = 0; i < 3; i++) {
-        char name[8];
-        snprintf(name, sizeof name, "b%d", i);
-        snprintf(
-            properties[i], sizeof properties[i],
-            "node.id=%d\nlisteners=PLAINTEXT://b%d:9092\n"
-            "peer.listener=b%d:9093\nseeds=b0:9093,b1:9093,b2:9093\n" GUARDED,
-            i + 1, i, i);
-        units[i] = (struct unit_broker){.properties = properties[i]};
-        unit_broker_start(sim, name, &units[i]);
-    }
-    for (int i = 0; i < 3; i++) {
-        ck_assert(sim_run_while_not(sim, unit_broker_is_ready, &units[i],
-                                    60 * SIM_S));
-    }
-    arena_init(&arena, 0);
-    client = clients;
-    unit_client_connect(&clients[0], sim, host, "b0:9092", &arena);
-    unit_client_connect(&clients[1], sim, host, "b2:9092", &arena);
-}
-
-/* The receiving broker does not know the topics yet. */
-START_TEST(test_delete__by_id_takes_the_right_where_a_broker_lags)
-{
-    struct unit_broker units[3];
-    begin_three(units);
-    allow_only("User:other", "theirs");
-    add_acl(ACL_CLUSTER, ACL_CLUSTER_NAME, "User:*", ACL_CREATE, ACL_ALLOW);
-    sim_run_for(sim, SIM_S);
-    sim_net_cut(sim, units[0].node, units[2].node);
-    sim_net_cut(sim, units[1].node, units[2].node);
-    sim_run_for(sim, 5 * SIM_S);
-    struct delete_topics_request_topic topics[] = {
-        {.name = WIRE_NULL_STR, .topic_id = create_topic("theirs")},
-        {.name = WIRE_NULL_STR},
-        {.name = WIRE_NULL_STR, .topic_id = {{1}}}};
-    topics[1].topic_id = create_topic("ours");
-    struct delete_topics_request q = {
-        .topics = topics, .n_topics = 3, .timeout_ms = 20000};
-    struct delete_topics_response a;
-    unit_client_send(&clients[1], API_DELETE_TOPICS, 6, &q);
-    sim_run_for(sim, SIM_S / 10);
-    sim_net_heal_all(sim);
-    unit_client_receive(&clients[1], API_DELETE_TOPICS, 6, &a);
-    ck_assert_int_eq(a.responses[0].error_code,
-                     KAFKA_TOPIC_AUTHORIZATION_FAILED);
-    ck_assert_int_lt(a.responses[0].name.n, 0);
-    ck_assert_int_eq(a.responses[1].error_code, KAFKA_NONE);
-    ck_assert_int_eq(a.responses[2].error_code, KAFKA_UNKNOWN_TOPIC_ID);
-    unit_client_close(&clients[0]);
-    unit_client_close(&clients[1]);
-    sim_free(sim);
-    arena_free(&arena);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("access");
-    TCase *tc = tcase_create("all");
-    tcase_set_timeout(tc, 60);
-    tcase_add_test(tc, test_group__is_hidden_with_its_topics);
-    tcase_add_test(tc, test_fetch__waits_with_its_rights);
-    tcase_add_test(tc, test_delete__by_id_takes_the_right_where_a_broker_lags);
-    tcase_add_test(tc, test_names__do_not_end_at_a_zero_byte);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,12 +1,11 @@
 /* Connection limits, in total and per address. */
-#include <check.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/log/log.h"
 #include "broker/resources.h"
 #include "net/wire/admission.h"
+#include "tests/unit/support/runner/test.h"
 
 static struct admission *a;
 static struct admission_limits limits;
@@ -39,7 +38,9 @@ static struct admission_place *enter(const char *host)
     return admission_enter(a, &limits, host, 1000);
 }
 
-START_TEST(test_admission__in_all_and_by_address)
+TEST_CASE("admission", .setup = setup, .teardown = teardown);
+
+TEST(test_admission__in_all_and_by_address)
 {
     limits.all = 3;
     limits.per_address = 2;
@@ -60,14 +61,27 @@ START_TEST(test_admission__in_all_and_by_address)
     admission_leave(two);
     ck_assert_ptr_null(enter("10.0.0.2"));
 }
-END_TEST
+
+TEST(test_admission__overrides)
+{
+    limits.per_address = 0;
+    limits.overrides = "10.0.0.7:1, [::1]:2,2001:db8:0::5:1";
+    ck_assert_ptr_null(enter("10.0.0.1"));
+    ck_assert_ptr_nonnull(enter("10.0.0.7"));
+    ck_assert_ptr_null(enter("10.0.0.7"));
+    ck_assert_ptr_nonnull(enter("::1"));
+    ck_assert_ptr_nonnull(enter("::1"));
+    ck_assert_ptr_null(enter("::1"));
+    /* The override matches although it spells this address differently. */
+    ck_assert_ptr_nonnull(enter("2001:db8::5"));
+}
 
 static uint64_t n_rejected(enum client_limit limit)
 {
     return client_rejections_count(admission_rejections(a), limit);
 }
 
-START_TEST(test_admission__only_the_admin_tool_keeps_a_reserved_place)
+TEST(test_admission__only_the_admin_tool_keeps_a_reserved_place)
 {
     struct admission_place *places[RESOURCES_ADMIN_STREAMS];
     limits.all = 0;
@@ -88,9 +102,8 @@ START_TEST(test_admission__only_the_admin_tool_keeps_a_reserved_place)
     ck_assert_uint_eq(n_rejected(CLIENT_LIMIT_CONNECTIONS), 2);
     ck_assert(!admission_allows(enter("10.0.0.1"), WIRE_STR("rdkafka")));
 }
-END_TEST
 
-START_TEST(test_admission__recent_rejections_name_their_limits)
+TEST(test_admission__recent_rejections_name_their_limits)
 {
     char names[512];
     limits.per_address = 1;
@@ -106,24 +119,8 @@ START_TEST(test_admission__recent_rejections_name_their_limits)
                              sizeof names);
     ck_assert_str_eq(names, "request.memory.bytes");
 }
-END_TEST
 
-START_TEST(test_admission__overrides)
-{
-    limits.per_address = 0;
-    limits.overrides = "10.0.0.7:1, [::1]:2,2001:db8:0::5:1";
-    ck_assert_ptr_null(enter("10.0.0.1"));
-    ck_assert_ptr_nonnull(enter("10.0.0.7"));
-    ck_assert_ptr_null(enter("10.0.0.7"));
-    ck_assert_ptr_nonnull(enter("::1"));
-    ck_assert_ptr_nonnull(enter("::1"));
-    ck_assert_ptr_null(enter("::1"));
-    /* The override matches although it spells this address differently. */
-    ck_assert_ptr_nonnull(enter("2001:db8::5"));
-}
-END_TEST
-
-START_TEST(test_admission__told_now_and_then)
+TEST(test_admission__told_now_and_then)
 {
     limits.all = 0;
     for (uint64_t s = 0; s < 100; s++) {
@@ -132,10 +129,9 @@ START_TEST(test_admission__told_now_and_then)
     ck_assert_int_eq(n_told, 4);
     ck_assert_ptr_nonnull(strstr(told, "refused=30"));
 }
-END_TEST
 
 /* One-time clients from distinct addresses leave no entries behind. */
-START_TEST(test_admission__places_are_given_back)
+TEST(test_admission__places_are_given_back)
 {
     struct admission_place *stays = enter("stays");
     for (int i = 0; i < 100000; i++) {
@@ -152,9 +148,8 @@ START_TEST(test_admission__places_are_given_back)
     admission_leave(stays);
     ck_assert_ptr_nonnull(enter("stays"));
 }
-END_TEST
 
-START_TEST(test_admission__by_listener)
+TEST(test_admission__by_listener)
 {
     limits.per_address = 2;
     limits.listener = 1;
@@ -175,9 +170,8 @@ START_TEST(test_admission__by_listener)
     admission_leave(one);
     ck_assert_ptr_nonnull(enter("10.0.0.2"));
 }
-END_TEST
 
-START_TEST(test_admission__turns_by_a_rate)
+TEST(test_admission__turns_by_a_rate)
 {
     struct admission_pace pace = {0};
     /* An idle minute does not increase the allowed burst. */
@@ -190,27 +184,4 @@ START_TEST(test_admission__turns_by_a_rate)
     }
     ck_assert_uint_eq(admission_wait_ms(&pace, 0, 65000), 0);
     ck_assert_uint_eq(admission_wait_ms(&pace, INT32_MAX, 65000), 0);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("admission");
-    TCase *t = tcase_create("admission");
-    tcase_add_checked_fixture(t, setup, teardown);
-    tcase_add_test(t, test_admission__in_all_and_by_address);
-    tcase_add_test(t, test_admission__overrides);
-    tcase_add_test(t,
-                   test_admission__only_the_admin_tool_keeps_a_reserved_place);
-    tcase_add_test(t, test_admission__recent_rejections_name_their_limits);
-    tcase_add_test(t, test_admission__told_now_and_then);
-    tcase_add_test(t, test_admission__places_are_given_back);
-    tcase_add_test(t, test_admission__by_listener);
-    tcase_add_test(t, test_admission__turns_by_a_rate);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

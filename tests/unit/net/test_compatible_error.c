@@ -1,10 +1,8 @@
 /* Older versions of an API get only the error codes that their clients handle.
  */
-#include <check.h>
-#include <stdlib.h>
-
 #include "net/api/compatible_error.h"
 #include "schema/apis.h"
+#include "tests/unit/support/runner/test.h"
 
 static int sent(int16_t api_key, int16_t version, enum kafka_error error)
 {
@@ -12,7 +10,9 @@ static int sent(int16_t api_key, int16_t version, enum kafka_error error)
     return api_compatible_error(&rq, error);
 }
 
-START_TEST(test_storage_error__is_a_leader_change_to_older_clients)
+TEST_CASE("all");
+
+TEST(test_storage_error__is_a_leader_change_to_older_clients)
 {
     const enum kafka_error e = KAFKA_KAFKA_STORAGE_ERROR;
     ck_assert_int_eq(sent(API_PRODUCE, 3, e), KAFKA_NOT_LEADER_OR_FOLLOWER);
@@ -21,9 +21,8 @@ START_TEST(test_storage_error__is_a_leader_change_to_older_clients)
     ck_assert_int_eq(sent(API_FETCH, 6, e), e);
     ck_assert_int_eq(sent(API_LIST_OFFSETS, 1, e), e);
 }
-END_TEST
 
-START_TEST(test_txn_offset_commit__is_retried_by_older_clients)
+TEST(test_txn_offset_commit__is_retried_by_older_clients)
 {
     const enum kafka_error loading = KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
     const enum kafka_error busy = KAFKA_CONCURRENT_TRANSACTIONS;
@@ -33,19 +32,4 @@ START_TEST(test_txn_offset_commit__is_retried_by_older_clients)
     ck_assert_int_eq(sent(API_TXN_OFFSET_COMMIT, 4, busy), retried);
     ck_assert_int_eq(sent(API_TXN_OFFSET_COMMIT, 5, busy), busy);
     ck_assert_int_eq(sent(API_TXN_OFFSET_COMMIT, 0, KAFKA_NONE), KAFKA_NONE);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("compatible_error");
-    TCase *tc = tcase_create("all");
-    tcase_add_test(tc, test_storage_error__is_a_leader_change_to_older_clients);
-    tcase_add_test(tc, test_txn_offset_commit__is_retried_by_older_clients);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,7 +1,6 @@
 /* Long polls over many idle partitions on simulated brokers: what they read,
  * and that every change still reaches the consumer. Each test runs with and
  * without a session, on one shard and on three. */
-#include <check.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -19,6 +18,7 @@
 #include "schema/find_coordinator.h"
 #include "schema/init_producer_id.h"
 #include "schema/produce.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/unit_broker.h"
 #include "tests/unit/support/unit_client.h"
 
@@ -262,8 +262,10 @@ static void expect_error(int partition, enum kafka_error error)
     ck_assert_int_eq(c.got[partition]->error_code, error);
 }
 
+TEST_CASE("fetch_idle", .timeout = 120);
+
 /* Records arrive during a poll, and between two polls. */
-START_TEST(test_fetch__reads_only_partitions_with_news)
+TEST(test_fetch__reads_only_partitions_with_news, 0, 4)
 {
     begin(_i, 1);
     (void)fetch(10);
@@ -295,9 +297,8 @@ START_TEST(test_fetch__reads_only_partitions_with_news)
     expect_record(3, 1);
     end();
 }
-END_TEST
 
-START_TEST(test_fetch__does_not_reread_until_min_bytes)
+TEST(test_fetch__does_not_reread_until_min_bytes, 0, 4)
 {
     begin(_i, 1);
     c.request.min_bytes = 3 * N * VALUE_BYTES + 3 * N * 60;
@@ -318,10 +319,9 @@ START_TEST(test_fetch__does_not_reread_until_min_bytes)
     expect_record(5, 4);
     end();
 }
-END_TEST
 
 /* One read can return less than is there, as at the end of a segment. */
-START_TEST(test_fetch__a_backlog_does_not_wait_for_min_bytes)
+TEST(test_fetch__a_backlog_does_not_wait_for_min_bytes, 0, 4)
 {
     begin(_i, 1);
     c.request.min_bytes = 3 * VALUE_BYTES;
@@ -333,9 +333,8 @@ START_TEST(test_fetch__a_backlog_does_not_wait_for_min_bytes)
     ck_assert_int_gt(c.got[2]->records.n, 0);
     end();
 }
-END_TEST
 
-START_TEST(test_fetch__returns_later_what_exceeded_max_bytes)
+TEST(test_fetch__returns_later_what_exceeded_max_bytes, 0, 4)
 {
     begin(_i, 1);
     c.request.max_bytes = 1;
@@ -351,7 +350,6 @@ START_TEST(test_fetch__returns_later_what_exceeded_max_bytes)
     }
     end();
 }
-END_TEST
 
 static struct partition_id target;
 
@@ -380,7 +378,7 @@ static void delete_records(struct env *env, void *shard)
     partition_delete_records(shard_find_partition(shard, &target), &req);
 }
 
-START_TEST(test_fetch__reports_the_log_start)
+TEST(test_fetch__reports_the_log_start, 0, 4)
 {
     begin(_i, 1);
     produce(7);
@@ -391,7 +389,6 @@ START_TEST(test_fetch__reports_the_log_start)
     ck_assert_int_eq(c.got[7]->log_start_offset, 1);
     end();
 }
-END_TEST
 
 static void begin_transaction(int32_t partition,
                               struct init_producer_id_response *id)
@@ -416,7 +413,7 @@ static void begin_transaction(int32_t partition,
     unit_client_call(&admin, API_ADD_PARTITIONS_TO_TXN, 3, &add, &added);
 }
 
-START_TEST(test_fetch__reports_the_last_stable_offset)
+TEST(test_fetch__reports_the_last_stable_offset, 0, 4)
 {
     struct init_producer_id_response id;
     struct end_txn_response ended;
@@ -438,7 +435,6 @@ START_TEST(test_fetch__reports_the_last_stable_offset)
     ck_assert_int_eq(c.got[2]->last_stable_offset, 2);
     end();
 }
-END_TEST
 
 static void delete_topic(void)
 {
@@ -449,7 +445,7 @@ static void delete_topic(void)
     ck_assert_int_eq(response.responses[0].error_code, KAFKA_NONE);
 }
 
-START_TEST(test_fetch__follows_a_deleted_and_recreated_topic)
+TEST(test_fetch__follows_a_deleted_and_recreated_topic, 0, 4)
 {
     begin(_i, 1);
     become_idle();
@@ -469,9 +465,8 @@ START_TEST(test_fetch__follows_a_deleted_and_recreated_topic)
     }
     end();
 }
-END_TEST
 
-START_TEST(test_fetch__reports_a_revoked_permission)
+TEST(test_fetch__reports_a_revoked_permission, 0, 4)
 {
     struct create_acls_request_creation acl = {
         ACL_TOPIC,     WIRE_STR("t"), ACL_LITERAL, WIRE_STR("User:*"),
@@ -489,10 +484,9 @@ START_TEST(test_fetch__reports_a_revoked_permission)
     }
     end();
 }
-END_TEST
 
 /* A throttled response is empty, so its news must be in a later one. */
-START_TEST(test_fetch__repeats_what_a_quota_withheld)
+TEST(test_fetch__repeats_what_a_quota_withheld, 0, 4)
 {
     struct alter_client_quotas_request_entity e = {WIRE_STR("client-id"),
                                                    WIRE_STR("c")};
@@ -517,10 +511,9 @@ START_TEST(test_fetch__repeats_what_a_quota_withheld)
     ck_assert_int_gt(throttled, 0);
     end();
 }
-END_TEST
 
 /* The client continues on a new connection while its old request waits. */
-START_TEST(test_fetch__takes_over_from_a_waiting_request)
+TEST(test_fetch__takes_over_from_a_waiting_request, 0, 4)
 {
     struct unit_client others[3];
     struct unit_client *same_shard = &others[2]; /* shards take turns */
@@ -541,10 +534,60 @@ START_TEST(test_fetch__takes_over_from_a_waiting_request)
     }
     end();
 }
-END_TEST
+
+static void hand_over(struct env *env, void *arg)
+{
+    (void)env;
+    struct partition *p = shard_find_partition(arg, &target);
+    ck_assert_int_eq(group_transfer(partition_group(p), -1), ERR_OK);
+}
+
+TEST(test_fetch__reports_a_new_leader, 0, 4)
+{
+    begin(_i, 3);
+    wait_idle(LONG_MS);
+    call_on(6, hand_over);
+    ck_assert_uint_lt(fetch_receive(&consumer), PROMPT_MS);
+    expect_error(6, KAFKA_NOT_LEADER_OR_FOLLOWER);
+    end();
+}
+
+TEST(test_fetch__reports_a_moved_replica, 0, 4)
+{
+    int32_t nodes[] = {2, 3};
+    struct alter_partition_reassignments_request_partition p = {8, nodes, 2};
+    struct alter_partition_reassignments_request_topic t = {WIRE_STR("t"), &p,
+                                                            1};
+    struct alter_partition_reassignments_request request = {10000, true, &t, 1};
+    struct alter_partition_reassignments_response response;
+    begin(_i, 3);
+    wait_idle(LONG_MS);
+    unit_client_call(&admin, API_ALTER_PARTITION_REASSIGNMENTS, 0, &request,
+                     &response);
+    ck_assert_uint_lt(fetch_receive(&consumer), LONG_MS / 2);
+    expect_error(8, KAFKA_NOT_LEADER_OR_FOLLOWER);
+    end();
+}
+
+/* No partition changes when the replica in the consumer's rack comes back. */
+TEST(test_fetch__reports_a_preferred_replica, 0, 4)
+{
+    begin(_i, 3);
+    c.request.rack_id = WIRE_STR("b3");
+    sim_node_pause(brokers[2].node, sim_now_ns(sim) + 1200 * SIM_MS);
+    sim_run_for(sim, 900 * SIM_MS);
+    become_idle();
+    ck_assert(c.got[0] == NULL || c.got[0]->preferred_read_replica < 0);
+    for (int tries = 0;
+         c.got[0] == NULL || c.got[0]->preferred_read_replica != 3; tries++) {
+        ck_assert_int_lt(tries, 6);
+        (void)fetch(500);
+    }
+    end();
+}
 
 /* Without a session, a request may name other partitions than the last one. */
-START_TEST(test_fetch__answers_exactly_the_named_partitions)
+TEST(test_fetch__answers_exactly_the_named_partitions, 0, 2)
 {
     static const int32_t lists[][6] = {{0, 1, 2, 3, 4, 5},
                                        {9, 5, 4, 3, 8, 0},
@@ -577,90 +620,4 @@ START_TEST(test_fetch__answers_exactly_the_named_partitions)
         }
     }
     end();
-}
-END_TEST
-
-static void hand_over(struct env *env, void *arg)
-{
-    (void)env;
-    struct partition *p = shard_find_partition(arg, &target);
-    ck_assert_int_eq(group_transfer(partition_group(p), -1), ERR_OK);
-}
-
-START_TEST(test_fetch__reports_a_new_leader)
-{
-    begin(_i, 3);
-    wait_idle(LONG_MS);
-    call_on(6, hand_over);
-    ck_assert_uint_lt(fetch_receive(&consumer), PROMPT_MS);
-    expect_error(6, KAFKA_NOT_LEADER_OR_FOLLOWER);
-    end();
-}
-END_TEST
-
-START_TEST(test_fetch__reports_a_moved_replica)
-{
-    int32_t nodes[] = {2, 3};
-    struct alter_partition_reassignments_request_partition p = {8, nodes, 2};
-    struct alter_partition_reassignments_request_topic t = {WIRE_STR("t"), &p,
-                                                            1};
-    struct alter_partition_reassignments_request request = {10000, true, &t, 1};
-    struct alter_partition_reassignments_response response;
-    begin(_i, 3);
-    wait_idle(LONG_MS);
-    unit_client_call(&admin, API_ALTER_PARTITION_REASSIGNMENTS, 0, &request,
-                     &response);
-    ck_assert_uint_lt(fetch_receive(&consumer), LONG_MS / 2);
-    expect_error(8, KAFKA_NOT_LEADER_OR_FOLLOWER);
-    end();
-}
-END_TEST
-
-/* No partition changes when the replica in the consumer's rack comes back. */
-START_TEST(test_fetch__reports_a_preferred_replica)
-{
-    begin(_i, 3);
-    c.request.rack_id = WIRE_STR("b3");
-    sim_node_pause(brokers[2].node, sim_now_ns(sim) + 1200 * SIM_MS);
-    sim_run_for(sim, 900 * SIM_MS);
-    become_idle();
-    ck_assert(c.got[0] == NULL || c.got[0]->preferred_read_replica < 0);
-    for (int tries = 0;
-         c.got[0] == NULL || c.got[0]->preferred_read_replica != 3; tries++) {
-        ck_assert_int_lt(tries, 6);
-        (void)fetch(500);
-    }
-    end();
-}
-END_TEST
-
-int main(void)
-{
-    const TTest *tests[] = {test_fetch__reads_only_partitions_with_news,
-                            test_fetch__does_not_reread_until_min_bytes,
-                            test_fetch__a_backlog_does_not_wait_for_min_bytes,
-                            test_fetch__returns_later_what_exceeded_max_bytes,
-                            test_fetch__reports_the_log_start,
-                            test_fetch__reports_the_last_stable_offset,
-                            test_fetch__follows_a_deleted_and_recreated_topic,
-                            test_fetch__reports_a_revoked_permission,
-                            test_fetch__repeats_what_a_quota_withheld,
-                            test_fetch__takes_over_from_a_waiting_request,
-                            test_fetch__reports_a_new_leader,
-                            test_fetch__reports_a_moved_replica,
-                            test_fetch__reports_a_preferred_replica};
-    Suite *suite = suite_create("fetch_idle");
-    TCase *tc = tcase_create("fetch_idle");
-    tcase_set_timeout(tc, 120);
-    for (size_t i = 0; i < sizeof tests / sizeof(const TTest *); i++) {
-        tcase_add_loop_test(tc, tests[i], 0, 4);
-    }
-    tcase_add_loop_test(tc, test_fetch__answers_exactly_the_named_partitions, 0,
-                        2);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

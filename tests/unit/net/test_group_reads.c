@@ -1,6 +1,5 @@
 /* Requests about many groups, on three simulated brokers that are 20 ms apart.
  * The loop tests run with N and with 10 N groups, and have the same limits. */
-#include <check.h>
 #include <string.h>
 
 #include "base/assert.h"
@@ -15,6 +14,7 @@
 #include "schema/offset_fetch.h"
 #include "schema/share_group_describe.h"
 #include "schema/streams_group_describe.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/unit_broker.h"
 #include "tests/unit/support/unit_client.h"
 
@@ -256,7 +256,9 @@ static void expect_complete_scrape(void)
     ck_assert_uint_eq(lags.left_out, 0);
 }
 
-START_TEST(test_many_groups__take_one_round_trip)
+TEST_CASE("group_reads", .timeout = 300, .setup = begin, .teardown = end);
+
+TEST(test_many_groups__take_one_round_trip, 0, 2)
 {
     create_groups(_i == 0 ? GROUPS_MAX / 10 : GROUPS_MAX);
     expect_offset_fetch();
@@ -266,10 +268,9 @@ START_TEST(test_many_groups__take_one_round_trip)
     EXPECT_NOT_FOUND(streams_group_describe, API_STREAMS_GROUP_DESCRIBE);
     expect_complete_scrape();
 }
-END_TEST
 
 /* The second request must not rely on the barriers of the first. */
-START_TEST(test_isolated_coordinator__returns_no_offsets)
+TEST(test_isolated_coordinator__returns_no_offsets)
 {
     create_groups(200);
     expect_offset_fetch();
@@ -284,9 +285,8 @@ START_TEST(test_isolated_coordinator__returns_no_offsets)
                      KAFKA_NOT_COORDINATOR);
     }
 }
-END_TEST
 
-START_TEST(test_share_groups__query_their_leaders_together)
+TEST(test_share_groups__query_their_leaders_together, 0, 2)
 {
     name_groups(_i == 0 ? 30 : 300);
     struct describe_share_group_offsets_request q = {
@@ -321,23 +321,4 @@ START_TEST(test_share_groups__query_their_leaders_together)
             ck_assert_int_eq(g->topics->partitions->start_offset, 0);
         }
     }
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("group_reads");
-    TCase *c = tcase_create("group_reads");
-    tcase_set_timeout(c, 300);
-    tcase_add_checked_fixture(c, begin, end);
-    tcase_add_loop_test(c, test_many_groups__take_one_round_trip, 0, 2);
-    tcase_add_test(c, test_isolated_coordinator__returns_no_offsets);
-    tcase_add_loop_test(c, test_share_groups__query_their_leaders_together, 0,
-                        2);
-    suite_add_tcase(suite, c);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

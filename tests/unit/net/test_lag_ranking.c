@@ -1,9 +1,9 @@
 /* The ranking of groups by lag, for ListGroups with a lag query. */
-#include <check.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "net/api/groups/lag_ranking.h"
+#include "tests/unit/support/runner/test.h"
 
 static struct arena arena;
 static struct list_group_lags_response out;
@@ -26,7 +26,9 @@ static void end(struct lag_ranking *r)
     lag_ranking_free(r);
 }
 
-START_TEST(test_the_highest_lags_remain)
+TEST_CASE("lag_ranking", .timeout = 60, .teardown = teardown);
+
+TEST(test_the_highest_lags_remain)
 {
     struct lag_ranking *r = lag_ranking_new(100, false);
     for (int i = 0; i < 30000; i++) {
@@ -43,22 +45,8 @@ START_TEST(test_the_highest_lags_remain)
     }
     ck_assert_int_eq(out.topics[0].lag, 29999);
 }
-END_TEST
 
-START_TEST(test_jobs_that_are_not_due_do_not_rank)
-{
-    const struct partition_lag jobs = {{LAG_CURRENT, 1000, NULL}, 0, 998};
-    struct lag_ranking *r = lag_ranking_new(1, false);
-    lag_ranking_add_group(r, WIRE_STR("scheduled"), 1);
-    lag_ranking_add_partition(r, WIRE_STR("t"), &jobs);
-    lag_ranking_add_group(r, WIRE_STR("late"), 1);
-    add(r, "t", LAG_SLOW, 3, 1);
-    end(r);
-    ck_assert(wire_str_is(out.groups[0].group_id, "late"));
-}
-END_TEST
-
-START_TEST(test_long_ids_are_bounded_by_bytes)
+TEST(test_long_ids_are_bounded_by_bytes)
 {
     static char id[32000];
     struct lag_ranking *r = lag_ranking_new(INT32_MAX, false);
@@ -70,9 +58,20 @@ START_TEST(test_long_ids_are_bounded_by_bytes)
     ck_assert_int_gt(out.n_groups, 0);
     ck_assert_uint_le((size_t)out.n_groups * sizeof id, LIMIT_RANKED_BYTES);
 }
-END_TEST
 
-START_TEST(test_sums)
+TEST(test_jobs_that_are_not_due_do_not_rank)
+{
+    const struct partition_lag jobs = {{LAG_CURRENT, 1000, NULL}, 0, 998};
+    struct lag_ranking *r = lag_ranking_new(1, false);
+    lag_ranking_add_group(r, WIRE_STR("scheduled"), 1);
+    lag_ranking_add_partition(r, WIRE_STR("t"), &jobs);
+    lag_ranking_add_group(r, WIRE_STR("late"), 1);
+    add(r, "t", LAG_SLOW, 3, 1);
+    end(r);
+    ck_assert(wire_str_is(out.groups[0].group_id, "late"));
+}
+
+TEST(test_sums)
 {
     struct lag_ranking *r = lag_ranking_new(5, true);
     lag_ranking_add_group(r, WIRE_STR("reads nothing"), 1);
@@ -96,23 +95,4 @@ START_TEST(test_sums)
     ck_assert_int_eq(out.n_topics, 3);
     ck_assert(out.topics[0].lag == 7 && !out.topics[0].partial);
     ck_assert(out.topics[1].lag == 0 && out.topics[1].partial);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("lag_ranking");
-    TCase *t = tcase_create("lag_ranking");
-    tcase_add_checked_fixture(t, NULL, teardown);
-    tcase_set_timeout(t, 60);
-    tcase_add_test(t, test_the_highest_lags_remain);
-    tcase_add_test(t, test_long_ids_are_bounded_by_bytes);
-    tcase_add_test(t, test_jobs_that_are_not_due_do_not_rank);
-    tcase_add_test(t, test_sums);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_ENV);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed != 0;
 }

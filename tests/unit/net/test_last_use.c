@@ -1,9 +1,8 @@
 /* The last uses of topics over hours, with crashes of a whole cluster. */
-#include <stdlib.h>
-
 #include "base/assert.h"
 #include "schema/describe_topic_usage.h"
 #include "tests/unit/support/link_world.h"
+#include "tests/unit/support/runner/test.h"
 
 #define MINUTE_MS ((int64_t)60000)
 #define HOUR_MS (60 * MINUTE_MS)
@@ -49,7 +48,9 @@ static void begin(void)
     run_ms(5000);
 }
 
-START_TEST(test_crash__forgets_at_most_an_hour)
+TEST_CASE("all", .timeout = 120, .setup = begin, .teardown = link_world_end);
+
+TEST(test_crash__forgets_at_most_an_hour)
 {
     ck_assert_int_eq(site_produce(&a, "early", 1), KAFKA_NONE);
     const log_index first = image_version(site_image(&a));
@@ -73,7 +74,7 @@ START_TEST(test_crash__forgets_at_most_an_hour)
 }
 
 /* The cluster may have been restored from old snapshots. */
-START_TEST(test_long_outage__is_a_gap)
+TEST(test_long_outage__is_a_gap)
 {
     run_ms(2 * MINUTE_MS);
     crash_for(2 * HOUR_MS + MINUTE_MS);
@@ -83,20 +84,4 @@ START_TEST(test_long_outage__is_a_gap)
     /* The expiry time may still lag by the outage. */
     ck_assert_int_ge(idle_ms("never"), HOUR_MS - 5 * MINUTE_MS);
     ck_assert_int_le(idle_ms("never"), 3 * HOUR_MS + MINUTE_MS);
-}
-
-int main(void)
-{
-    Suite *suite = suite_create("last_use");
-    TCase *tc = tcase_create("all");
-    tcase_set_timeout(tc, 120);
-    tcase_add_checked_fixture(tc, begin, link_world_end);
-    tcase_add_test(tc, test_crash__forgets_at_most_an_hour);
-    tcase_add_test(tc, test_long_outage__is_a_gap);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,5 +1,4 @@
 /* What requests cost on a simulated broker with thousands of groups. */
-#include <check.h>
 #include <stdlib.h>
 
 #include "base/assert.h"
@@ -14,6 +13,7 @@
 #include "schema/list_groups.h"
 #include "schema/list_transactions.h"
 #include "schema/offset_commit.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/unit_broker.h"
 #include "tests/unit/support/unit_client.h"
 
@@ -127,7 +127,9 @@ static void count_visits(void *arg, struct sim_node *node)
     v->total = total;
 }
 
-START_TEST(test_list_groups__takes_several_iterations)
+TEST_CASE("many_groups", .timeout = 300, .setup = begin, .teardown = end);
+
+TEST(test_list_groups__takes_several_iterations)
 {
     struct visits visits = {0};
     bool seen[N] = {false};
@@ -145,9 +147,8 @@ START_TEST(test_list_groups__takes_several_iterations)
     ck_assert_uint_le(visits.total, 2 * N);
     ck_assert_uint_lt(sim_node_allocations(broker.node) - allocations, N / 10);
 }
-END_TEST
 
-START_TEST(test_list_transactions__has_each_id_once)
+TEST(test_list_transactions__has_each_id_once)
 {
     bool seen[N] = {false};
     for (int i = 0; i < N; i++) {
@@ -167,7 +168,6 @@ START_TEST(test_list_transactions__has_each_id_once)
         see(seen, a.transaction_states[i].transactional_id);
     }
 }
-END_TEST
 
 static void count_op(void *arg, enum sim_disk_kind kind)
 {
@@ -175,7 +175,7 @@ static void count_op(void *arg, enum sim_disk_kind kind)
     ++*(int *)arg;
 }
 
-START_TEST(test_delete_groups__shares_commits)
+TEST(test_delete_groups__shares_commits)
 {
     create_groups();
     sim_run_for(sim, 60 * SIM_S); /* the commits are flushed to segments */
@@ -192,22 +192,4 @@ START_TEST(test_delete_groups__shares_commits)
     sim_disk_on_op(broker.node, NULL, NULL);
     ck_assert_int_lt(n_ops, N / 4);
     ck_assert_int_eq(list_groups().n_groups, 1);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("many_groups");
-    TCase *c = tcase_create("many_groups");
-    tcase_set_timeout(c, 300);
-    tcase_add_checked_fixture(c, begin, end);
-    tcase_add_test(c, test_list_groups__takes_several_iterations);
-    tcase_add_test(c, test_list_transactions__has_each_id_once);
-    tcase_add_test(c, test_delete_groups__shares_commits);
-    suite_add_tcase(suite, c);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

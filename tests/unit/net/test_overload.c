@@ -1,7 +1,6 @@
 /* Heavy producers offer three simulated brokers more than their equal disks can
  * take. Like librdkafka, each has many requests in flight on each connection.
  */
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -12,6 +11,7 @@
 #include "raft/host/stats.h"
 #include "schema/apis.h"
 #include "schema/produce.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/unit_broker.h"
 #include "tests/unit/support/unit_client.h"
 
@@ -293,8 +293,10 @@ static int overload(const struct load *load, const char *settings)
     return (int)(100 * seen.heavy_bytes / rate / (unsigned)load->seconds);
 }
 
+TEST_CASE("overload", .timeout = 600);
+
 /* The light producer writes to the same partitions. */
-START_TEST(test_overload__only_slows_the_heavy_producers)
+TEST(test_overload__only_slows_the_heavy_producers, 0, 2)
 {
     const struct load loads[] = {{1, 8, 12, 1000000, 4, 30000, 20},
                                  {1, 10, 12, 16000, 40, 30000, 20}};
@@ -302,31 +304,17 @@ START_TEST(test_overload__only_slows_the_heavy_producers)
     ck_assert_uint_eq(seen.timed_out, 0);
     ck_assert_uint_le(seen.light_ms, 2000);
 }
-END_TEST
 
 /* Even one batch for each connection takes longer than the timeout. */
-START_TEST(test_overload__a_batch_that_times_out_is_not_written)
+TEST(test_overload__a_batch_that_times_out_is_not_written)
 {
     const struct load load = {1, 8, 40, 500000, 1, 4000, 15};
     ck_assert_int_ge(overload(&load, ""), 65);
     ck_assert_uint_gt(seen.timed_out, 0);
 }
-END_TEST
-
-/* The sockets hold a minute of each connection's requests. librdkafka gives up
- * after twice the timeout, and its retry could be a duplicate. */
-START_TEST(test_overload__the_wait_in_the_sockets_counts_for_the_timeout)
-{
-    const struct load load = {1, 4, 20, 500000, 8, 15000, 40};
-    socket_bytes = 8 << 20;
-    ck_assert_int_ge(overload(&load, ""), 65);
-    ck_assert_uint_lt(seen.any_ms, 2 * (unsigned)load.timeout_ms);
-    ck_assert_uint_le(seen.light_ms, 5000); /* it passes batches of any age */
-}
-END_TEST
 
 /* Small batches are written twice, and all followers run out of space. */
-START_TEST(test_overload__full_followers_cause_no_election)
+TEST(test_overload__full_followers_cause_no_election, 0, 3)
 {
     const struct load loads[] = {{2, 10, 12, 4000, 100, 30000, 25},
                                  {1, 15, 12, 4000, 100, 30000, 30},
@@ -335,10 +323,20 @@ START_TEST(test_overload__full_followers_cause_no_election)
         overload(&loads[_i], _i != 1 ? "log.buffer.bytes=33554432\n" : ""), 35);
     ck_assert_uint_le(seen.light_ms, 2000);
 }
-END_TEST
+
+/* The sockets hold a minute of each connection's requests. librdkafka gives up
+ * after twice the timeout, and its retry could be a duplicate. */
+TEST(test_overload__the_wait_in_the_sockets_counts_for_the_timeout)
+{
+    const struct load load = {1, 4, 20, 500000, 8, 15000, 40};
+    socket_bytes = 8 << 20;
+    ck_assert_int_ge(overload(&load, ""), 65);
+    ck_assert_uint_lt(seen.any_ms, 2 * (unsigned)load.timeout_ms);
+    ck_assert_uint_le(seen.light_ms, 5000); /* it passes batches of any age */
+}
 
 /* Commits do not need the slowest disk, so its queue could grow without end. */
-START_TEST(test_overload__a_slightly_slower_follower_keeps_up)
+TEST(test_overload__a_slightly_slower_follower_keeps_up, 1, 4)
 {
     const struct load load = {2, 20, 12, 200000, 8, 30000, 50};
     first_disk_percent = 93;
@@ -346,7 +344,6 @@ START_TEST(test_overload__a_slightly_slower_follower_keeps_up)
     ck_assert_int_ge(overload(&load, ""), 75);
     ck_assert_uint_le(seen.light_ms, 2000);
 }
-END_TEST
 
 static bool first_leads_nothing(void *arg)
 {
@@ -360,7 +357,7 @@ static bool first_leads_nothing(void *arg)
 }
 
 /* During the overload, a write may take seconds without a fault. */
-START_TEST(test_overload__does_not_hide_a_hung_disk)
+TEST(test_overload__does_not_hide_a_hung_disk, 0, 2)
 {
     const struct load load = {2, 20, 12, 200000, 8, 30000, 15};
     const bool is_later = _i == 1;
@@ -381,35 +378,10 @@ START_TEST(test_overload__does_not_hide_a_hung_disk)
     ck_assert_uint_le((sim_now_ns(sim) - hung_ns) / SIM_MS,
                       is_later ? 3000 : 15000);
 }
-END_TEST
 
 /* Responses wait behind earlier ones, and half-read requests for the window. */
-START_TEST(test_overload__scarce_memory_closes_no_connection)
+TEST(test_overload__scarce_memory_closes_no_connection)
 {
     const struct load load = {1, 2, 12, 200000, 8, 60000, 10};
     overload(&load, "request.memory.bytes=4194304\n");
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("overload");
-    TCase *c = tcase_create("overload");
-    tcase_set_timeout(c, 600);
-    tcase_add_loop_test(c, test_overload__only_slows_the_heavy_producers, 0, 2);
-    tcase_add_test(c, test_overload__a_batch_that_times_out_is_not_written);
-    tcase_add_loop_test(c, test_overload__full_followers_cause_no_election, 0,
-                        3);
-    tcase_add_test(
-        c, test_overload__the_wait_in_the_sockets_counts_for_the_timeout);
-    tcase_add_loop_test(c, test_overload__a_slightly_slower_follower_keeps_up,
-                        1, 4);
-    tcase_add_loop_test(c, test_overload__does_not_hide_a_hung_disk, 0, 2);
-    tcase_add_test(c, test_overload__scarce_memory_closes_no_connection);
-    suite_add_tcase(suite, c);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

@@ -1,6 +1,4 @@
 /* Previews against a model of a cluster whose responses can fail or lag. */
-#include <check.h>
-#include <stdlib.h>
 #include <time.h>
 
 #include "metadata/security/roles.h"
@@ -13,6 +11,7 @@
 #include "schema/describe_configs.h"
 #include "schema/describe_topic_usage.h"
 #include "schema/list_partition_reassignments.h"
+#include "tests/unit/support/runner/test.h"
 
 #define N_BROKERS 2
 #define DAY "86400000"
@@ -249,8 +248,11 @@ static bool is_safe(const struct preview_changes_response_result *r)
     return r->n_risks == 0 && !r->incomplete;
 }
 
+TEST_CASE("preview", .timeout = 60, .setup = setup, .teardown = teardown);
+
 /* ---- what could not be checked ------------------------------------------- */
-START_TEST(test_unread_acls__count_as_the_worst_case)
+
+TEST(test_unread_acls__count_as_the_worst_case)
 {
     const struct acl ann = stored(on_t(ACL_ALLOW, "User:ann"));
     stored(on_t(ACL_ALLOW, "User:bob"));
@@ -266,9 +268,8 @@ START_TEST(test_unread_acls__count_as_the_worst_case)
     change_acl("remove-acl", ann)->permission_type = ACL_PERMISSION_ANY;
     ck_assert(says(run(), "Removing a Deny"));
 }
-END_TEST
 
-START_TEST(test_an_unread_default_for_resources_without_acls__counts_as_open)
+TEST(test_an_unread_default_for_resources_without_acls__counts_as_open, 0, 2)
 {
     const struct acl ann = stored(on_t(ACL_ALLOW, "User:ann"));
     change_acl("remove-acl", ann);
@@ -277,9 +278,8 @@ START_TEST(test_an_unread_default_for_resources_without_acls__counts_as_open)
     change_acl("remove-acl", ann);
     ck_assert(says(run(), "left without ACLs"));
 }
-END_TEST
 
-START_TEST(test_what_the_broker_does_not_know__is_incomplete_without_a_warning)
+TEST(test_what_the_broker_does_not_know__is_incomplete_without_a_warning)
 {
     set("new", "retention.ms", DAY);
     change("set-replication-factor", "new")->count = 1;
@@ -294,9 +294,8 @@ START_TEST(test_what_the_broker_does_not_know__is_incomplete_without_a_warning)
     }
     ck_assert_int_eq(response->n_gaps, 0);
 }
-END_TEST
 
-START_TEST(test_unread_settings__are_incomplete)
+TEST(test_unread_settings__are_incomplete)
 {
     set("t", "remote.storage.enable", "false");
     ck_assert(is_safe(run()));
@@ -304,9 +303,8 @@ START_TEST(test_unread_settings__are_incomplete)
     set("t", "remote.storage.enable", "false");
     ck_assert(run()->incomplete);
 }
-END_TEST
 
-START_TEST(test_the_default_of_a_silent_broker__counts_only_if_it_is_inherited)
+TEST(test_the_default_of_a_silent_broker__counts_only_if_it_is_inherited, 0, 2)
 {
     cluster.own_retention = WEEK;
     set("t", "retention.ms", NULL);
@@ -321,9 +319,8 @@ START_TEST(test_the_default_of_a_silent_broker__counts_only_if_it_is_inherited)
     set("t", "retention.ms", "-1");
     ck_assert(is_safe(run()));
 }
-END_TEST
 
-START_TEST(test_unread_share_groups__are_incomplete_but_hidden_ones_are_not)
+TEST(test_unread_share_groups__are_incomplete_but_hidden_ones_are_not)
 {
     cluster.options.hides_groups = true;
     change("add-partitions", "t")->count = 2;
@@ -334,9 +331,8 @@ START_TEST(test_unread_share_groups__are_incomplete_but_hidden_ones_are_not)
     change("add-partitions", "t")->count = 2;
     ck_assert(run()->incomplete && is_safe(&response->results[0]));
 }
-END_TEST
 
-START_TEST(test_a_replication_factor__is_risky_if_it_may_be_lower)
+TEST(test_a_replication_factor__is_risky_if_it_may_be_lower)
 {
     change("set-replication-factor", "t")->count = 3;
     ck_assert(is_safe(run()));
@@ -346,17 +342,15 @@ START_TEST(test_a_replication_factor__is_risky_if_it_may_be_lower)
     change("set-replication-factor", "t")->count = 3;
     ck_assert(says(run(), "lower replication factor"));
 }
-END_TEST
 
-START_TEST(test_an_unread_disk_replacement__is_incomplete)
+TEST(test_an_unread_disk_replacement__is_incomplete)
 {
     cluster.failing_api = API_DESCRIBE_BROKER_IMPACT;
     change("replace-disk", "2");
     ck_assert(run()->incomplete);
 }
-END_TEST
 
-START_TEST(test_risks_beyond_the_limit__leave_their_changes_incomplete)
+TEST(test_risks_beyond_the_limit__leave_their_changes_incomplete)
 {
     /* A command that computes the preview itself has no limit on changes. */
     const int n = 25001;
@@ -368,57 +362,12 @@ START_TEST(test_risks_beyond_the_limit__leave_their_changes_incomplete)
     ck_assert(last->incomplete && last->n_risks == 0);
     ck_assert(!last[-1].incomplete && last[-1].n_risks == 2);
 }
-END_TEST
 
 /* ---- settings and replicas ----------------------------------------------- */
-START_TEST(test_a_default_in_hours__is_compared_in_milliseconds)
-{
-    cluster.default_retention[0] = cluster.default_retention[1] = "48";
-    cluster.default_key = "log.retention.hours";
-    set("t", "retention.ms", DAY);
-    ck_assert(says(run(), "172800000 -> " DAY));
-}
-END_TEST
-
-START_TEST(test_a_shorter_retention__makes_the_share_groups_count)
-{
-    cluster.failing_api = API_LIST_GROUPS;
-    set("t", "retention.ms", DAY);
-    ck_assert(run()->incomplete);
-}
-END_TEST
-
-START_TEST(test_alter_configs__removes_the_settings_that_it_leaves_out)
-{
-    struct alter_configs_request_resource t = {.resource_type = ACL_TOPIC,
-                                               .resource_name = WIRE_STR("t")};
-    const struct alter_configs_request in = {.resources = &t, .n_resources = 1};
-    cluster.own_retention = "-1";
-    ck_assert(preview_from_request(API_ALTER_CONFIGS, &in, &arena, &request));
-    ck_assert(says(run(), "older than 7 days"));
-}
-END_TEST
-
-START_TEST(test_replicas_that_are_leaving__do_not_count)
-{
-    cluster.n_leaving = 1;
-    change("set-replication-factor", "t")->count = 2;
-    ck_assert(is_safe(run()));
-}
-END_TEST
-
-START_TEST(test_a_new_name__is_risky_if_the_acls_are_unread)
-{
-    change("undelete-topic", "t")->new_name = WIRE_STR("u");
-    ck_assert(is_safe(run()));
-    cluster.failing_api = API_DESCRIBE_ACLS;
-    change("undelete-topic", "t")->new_name = WIRE_STR("u");
-    ck_assert(says(run(), "Compare the ACLs"));
-}
-END_TEST
 
 /* ---- ACLs ---------------------------------------------------------------- */
-START_TEST(test_acl_changes__are_judged_as_a_whole)
+
+TEST(test_acl_changes__are_judged_as_a_whole)
 {
     const struct acl ann = stored(on_t(ACL_ALLOW, "User:ann"));
     cluster.open = true;
@@ -429,9 +378,8 @@ START_TEST(test_acl_changes__are_judged_as_a_whole)
     change_acl("remove-acl", ann)->principal = WIRE_NULL_STR;
     ck_assert(says(run(), "left without ACLs"));
 }
-END_TEST
 
-START_TEST(test_a_client__is_affected_if_no_other_acl_allows_it)
+TEST(test_a_client__is_affected_if_no_other_acl_allows_it)
 {
     const struct acl ann = stored(on_t(ACL_ALLOW, "User:ann"));
     cluster.writer = "ann";
@@ -442,9 +390,8 @@ START_TEST(test_a_client__is_affected_if_no_other_acl_allows_it)
     change_acl("remove-acl", on_t(ACL_ALLOW, "User:bob"));
     ck_assert_int_eq(run()[-1].n_clients, 0);
 }
-END_TEST
 
-START_TEST(test_the_effect_of_an_acl_filter__is_that_of_its_own_result)
+TEST(test_the_effect_of_an_acl_filter__is_that_of_its_own_result)
 {
     struct delete_acls_response r = {0};
     NEW(r.filter_results, r.n_filter_results = 2);
@@ -457,7 +404,6 @@ START_TEST(test_the_effect_of_an_acl_filter__is_that_of_its_own_result)
     ck_assert_int_eq(preview_effect_of(API_DELETE_ACLS, &r, &request, 1),
                      EFFECT_SOME);
 }
-END_TEST
 
 /* ---- roles --------------------------------------------------------------- */
 static struct acl member(const char *role, const char *principal)
@@ -465,7 +411,7 @@ static struct acl member(const char *role, const char *principal)
     return role_membership(role, principal, &arena);
 }
 
-START_TEST(test_a_removed_member__is_risky_only_if_the_role_has_a_deny)
+TEST(test_a_removed_member__is_risky_only_if_the_role_has_a_deny)
 {
     const struct acl ann = stored(member("r", "User:ann"));
     stored(on_t(ACL_ALLOW, "Role:r"));
@@ -485,9 +431,8 @@ START_TEST(test_a_removed_member__is_risky_only_if_the_role_has_a_deny)
     change_acl("remove-acl", ann)->principal = WIRE_NULL_STR;
     ck_assert(is_safe(run()));
 }
-END_TEST
 
-START_TEST(test_a_removed_deny_of_a_role__is_risky_if_it_can_have_members)
+TEST(test_a_removed_deny_of_a_role__is_risky_if_it_can_have_members)
 {
     const struct acl deny = stored(on_t(ACL_DENY, "Role:r"));
     change_acl("remove-acl", deny);
@@ -500,9 +445,8 @@ START_TEST(test_a_removed_deny_of_a_role__is_risky_if_it_can_have_members)
     change_acl("remove-acl", deny);
     ck_assert(says(run(), "Removing a Deny"));
 }
-END_TEST
 
-START_TEST(test_a_first_member__activates_the_acls_that_were_stored_before)
+TEST(test_a_first_member__activates_the_acls_that_were_stored_before)
 {
     change_acl("add-acl", on_t(ACL_ALLOW, "Role:r"));
     change_acl("add-acl", member("r", "User:ann"));
@@ -516,7 +460,17 @@ START_TEST(test_a_first_member__activates_the_acls_that_were_stored_before)
     change_acl("add-acl", member("r", "User:ann"));
     ck_assert(is_safe(run()));
 }
-END_TEST
+
+TEST(test_a_new_member__can_become_a_super_user)
+{
+    cluster.super_users = "User:admin; Role:ops";
+    change_acl("add-acl", member("op", "User:ann"));
+    ck_assert(is_safe(run()));
+    change_acl("add-acl", member("ops", "Group:g"));
+    ck_assert(says(run(), "makes everyone in Group:g a super user"));
+    change_acl("add-acl", stored(member("ops", "Group:g")));
+    ck_assert(is_safe(run()));
+}
 
 static int64_t thread_cpu_ns(void)
 {
@@ -546,26 +500,13 @@ static int64_t replacement_cost(int n)
     return least;
 }
 
-START_TEST(test_many_roles__cost_about_as_much_each_as_few)
+TEST(test_many_roles__cost_about_as_much_each_as_few)
 {
     int64_t few = replacement_cost(100);
     ck_assert_int_lt(replacement_cost(4000), 40 * 5 * few);
 }
-END_TEST
 
-START_TEST(test_a_new_member__can_become_a_super_user)
-{
-    cluster.super_users = "User:admin; Role:ops";
-    change_acl("add-acl", member("op", "User:ann"));
-    ck_assert(is_safe(run()));
-    change_acl("add-acl", member("ops", "Group:g"));
-    ck_assert(says(run(), "makes everyone in Group:g a super user"));
-    change_acl("add-acl", stored(member("ops", "Group:g")));
-    ck_assert(is_safe(run()));
-}
-END_TEST
-
-START_TEST(test_unread_roles__are_incomplete)
+TEST(test_unread_roles__are_incomplete, 0, 2)
 {
     const struct acl bob = stored(member("r", "User:bob"));
     cluster.options.has_roles = _i != 0;
@@ -574,9 +515,8 @@ START_TEST(test_unread_roles__are_incomplete)
     change_acl("add-acl", member("r", "User:ann"));
     ck_assert(run()->incomplete && response->results->incomplete);
 }
-END_TEST
 
-START_TEST(test_unread_super_users__are_incomplete_unless_they_are_hidden)
+TEST(test_unread_super_users__are_incomplete_unless_they_are_hidden)
 {
     cluster.hides_brokers = true;
     change_acl("add-acl", member("r", "User:ann"));
@@ -585,7 +525,6 @@ START_TEST(test_unread_super_users__are_incomplete_unless_they_are_hidden)
     change_acl("add-acl", member("r", "User:ann"));
     ck_assert(run()->incomplete);
 }
-END_TEST
 
 static int n_affected(const char *operation, struct acl acl)
 {
@@ -593,7 +532,7 @@ static int n_affected(const char *operation, struct acl acl)
     return run()->n_clients;
 }
 
-START_TEST(test_a_client__is_affected_through_its_roles)
+TEST(test_a_client__is_affected_through_its_roles)
 {
     const struct acl allow = stored(on_t(ACL_ALLOW, "Role:r")),
                      ann = stored(member("r", "User:ann"));
@@ -615,9 +554,8 @@ START_TEST(test_a_client__is_affected_through_its_roles)
     ck_assert_int_eq(n_affected("remove-acl", own), 0);
     ck_assert_ptr_nonnull(strstr(response->clients_gap.p, "through a group"));
 }
-END_TEST
 
-START_TEST(test_a_super_user__is_affected_only_by_losing_that_role)
+TEST(test_a_super_user__is_affected_only_by_losing_that_role)
 {
     const struct acl ann = stored(member("ops", "User:ann")),
                      own = stored(on_t(ACL_ALLOW, "User:ann"));
@@ -634,9 +572,8 @@ START_TEST(test_a_super_user__is_affected_only_by_losing_that_role)
     stored(on_t(ACL_ALLOW, "User:bob"));
     ck_assert_int_eq(n_affected("remove-acl", stored(own)), 0);
 }
-END_TEST
 
-START_TEST(test_the_effect_of_a_new_acl__is_that_of_its_own_result)
+TEST(test_the_effect_of_a_new_acl__is_that_of_its_own_result)
 {
     struct create_acls_response r = {0};
     NEW(r.results, r.n_results = 2)->error_code = KAFKA_INVALID_REQUEST;
@@ -647,59 +584,44 @@ START_TEST(test_the_effect_of_a_new_acl__is_that_of_its_own_result)
     ck_assert_int_eq(preview_effect_of(API_CREATE_ACLS, &r, &request, 1),
                      EFFECT_SOME);
 }
-END_TEST
 
-int main(void)
+TEST(test_a_default_in_hours__is_compared_in_milliseconds)
 {
-    Suite *suite = suite_create("preview");
-    TCase *tc = tcase_create("preview");
-    tcase_set_timeout(tc, 60);
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_test(tc, test_unread_acls__count_as_the_worst_case);
-    tcase_add_loop_test(
-        tc, test_an_unread_default_for_resources_without_acls__counts_as_open,
-        0, 2);
-    tcase_add_test(
-        tc,
-        test_what_the_broker_does_not_know__is_incomplete_without_a_warning);
-    tcase_add_test(tc, test_unread_settings__are_incomplete);
-    tcase_add_loop_test(
-        tc, test_the_default_of_a_silent_broker__counts_only_if_it_is_inherited,
-        0, 2);
-    tcase_add_test(
-        tc, test_unread_share_groups__are_incomplete_but_hidden_ones_are_not);
-    tcase_add_test(tc, test_a_replication_factor__is_risky_if_it_may_be_lower);
-    tcase_add_test(tc, test_an_unread_disk_replacement__is_incomplete);
-    tcase_add_test(tc,
-                   test_risks_beyond_the_limit__leave_their_changes_incomplete);
-    tcase_add_test(tc, test_acl_changes__are_judged_as_a_whole);
-    tcase_add_test(tc, test_a_client__is_affected_if_no_other_acl_allows_it);
-    tcase_add_test(tc,
-                   test_the_effect_of_an_acl_filter__is_that_of_its_own_result);
-    tcase_add_test(tc,
-                   test_a_removed_member__is_risky_only_if_the_role_has_a_deny);
-    tcase_add_test(
-        tc, test_a_removed_deny_of_a_role__is_risky_if_it_can_have_members);
-    tcase_add_test(
-        tc, test_a_first_member__activates_the_acls_that_were_stored_before);
-    tcase_add_test(tc, test_a_new_member__can_become_a_super_user);
-    tcase_add_test(tc, test_many_roles__cost_about_as_much_each_as_few);
-    tcase_add_loop_test(tc, test_unread_roles__are_incomplete, 0, 2);
-    tcase_add_test(
-        tc, test_unread_super_users__are_incomplete_unless_they_are_hidden);
-    tcase_add_test(tc, test_a_client__is_affected_through_its_roles);
-    tcase_add_test(tc, test_a_super_user__is_affected_only_by_losing_that_role);
-    tcase_add_test(tc, test_the_effect_of_a_new_acl__is_that_of_its_own_result);
-    tcase_add_test(tc, test_a_default_in_hours__is_compared_in_milliseconds);
-    tcase_add_test(tc, test_a_shorter_retention__makes_the_share_groups_count);
-    tcase_add_test(tc,
-                   test_alter_configs__removes_the_settings_that_it_leaves_out);
-    tcase_add_test(tc, test_replicas_that_are_leaving__do_not_count);
-    tcase_add_test(tc, test_a_new_name__is_risky_if_the_acls_are_unread);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+    cluster.default_retention[0] = cluster.default_retention[1] = "48";
+    cluster.default_key = "log.retention.hours";
+    set("t", "retention.ms", DAY);
+    ck_assert(says(run(), "172800000 -> " DAY));
+}
+
+TEST(test_a_shorter_retention__makes_the_share_groups_count)
+{
+    cluster.failing_api = API_LIST_GROUPS;
+    set("t", "retention.ms", DAY);
+    ck_assert(run()->incomplete);
+}
+
+TEST(test_alter_configs__removes_the_settings_that_it_leaves_out)
+{
+    struct alter_configs_request_resource t = {.resource_type = ACL_TOPIC,
+                                               .resource_name = WIRE_STR("t")};
+    const struct alter_configs_request in = {.resources = &t, .n_resources = 1};
+    cluster.own_retention = "-1";
+    ck_assert(preview_from_request(API_ALTER_CONFIGS, &in, &arena, &request));
+    ck_assert(says(run(), "older than 7 days"));
+}
+
+TEST(test_replicas_that_are_leaving__do_not_count)
+{
+    cluster.n_leaving = 1;
+    change("set-replication-factor", "t")->count = 2;
+    ck_assert(is_safe(run()));
+}
+
+TEST(test_a_new_name__is_risky_if_the_acls_are_unread)
+{
+    change("undelete-topic", "t")->new_name = WIRE_STR("u");
+    ck_assert(is_safe(run()));
+    cluster.failing_api = API_DESCRIBE_ACLS;
+    change("undelete-topic", "t")->new_name = WIRE_STR("u");
+    ck_assert(says(run(), "Compare the ACLs"));
 }

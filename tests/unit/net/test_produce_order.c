@@ -1,9 +1,7 @@
 /* Which batches may be sent while a partition's leader changes. */
-#include <check.h>
-#include <stdlib.h>
-
 #include "net/route/produce_order.h"
 #include "partition/limits.h"
+#include "tests/unit/support/runner/test.h"
 
 static struct produce_order order;
 static uint64_t now;
@@ -42,7 +40,9 @@ static void teardown(void)
     ck_assert_uint_eq(order.n_blocked, 0);
 }
 
-START_TEST(test_new_leader__waits_for_batches_at_the_old_one)
+TEST_CASE("all", .teardown = teardown);
+
+TEST(test_new_leader__waits_for_batches_at_the_old_one)
 {
     struct order_batch first = numbered(0);
     ck_assert(admit(&first, 1));
@@ -52,18 +52,16 @@ START_TEST(test_new_leader__waits_for_batches_at_the_old_one)
     ck_assert(passes(numbered(1), KAFKA_NONE));
     ck_assert_ptr_null(order.partitions);
 }
-END_TEST
 
-START_TEST(test_failure__blocks_until_the_retry_also_across_the_wrap)
+TEST(test_failure__blocks_until_the_retry_also_across_the_wrap)
 {
     ck_assert(passes(numbered(INT32_MAX), KAFKA_REQUEST_TIMED_OUT));
     ck_assert(!passes(numbered(0), KAFKA_NONE));
     ck_assert(passes(numbered(INT32_MAX), KAFKA_NONE));
     ck_assert(passes(numbered(0), KAFKA_NONE));
 }
-END_TEST
 
-START_TEST(test_failure__does_not_block_a_client_that_gave_up)
+TEST(test_failure__does_not_block_a_client_that_gave_up)
 {
     struct order_batch bumped = numbered(9);
     bumped.producer_epoch = 1;
@@ -73,9 +71,8 @@ START_TEST(test_failure__does_not_block_a_client_that_gave_up)
     ck_assert(passes(numbered(2), KAFKA_NOT_LEADER_OR_FOLLOWER));
     ck_assert(passes(bumped, KAFKA_NONE));
 }
-END_TEST
 
-START_TEST(test_later_success__replaces_the_retry)
+TEST(test_later_success__replaces_the_retry)
 {
     struct order_batch first = numbered(0), second = numbered(1);
     ck_assert(admit(&first, 2) && admit(&second, 2));
@@ -84,9 +81,8 @@ START_TEST(test_later_success__replaces_the_retry)
     ck_assert(!passes(numbered(3), KAFKA_NONE));
     ck_assert(passes(numbered(2), KAFKA_NONE));
 }
-END_TEST
 
-START_TEST(test_plain_failure__blocks_until_its_response_is_complete)
+TEST(test_plain_failure__blocks_until_its_response_is_complete)
 {
     struct order_batch plain = {.producer_id = -1}, first = plain;
     ck_assert(admit(&first, 2));
@@ -94,25 +90,4 @@ START_TEST(test_plain_failure__blocks_until_its_response_is_complete)
     ck_assert(!passes(plain, KAFKA_NONE));
     produce_order_release(&order, &first);
     ck_assert(passes(plain, KAFKA_NONE));
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("produce_order");
-    TCase *tc = tcase_create("all");
-    tcase_add_checked_fixture(tc, NULL, teardown);
-    tcase_add_test(tc, test_new_leader__waits_for_batches_at_the_old_one);
-    tcase_add_test(tc,
-                   test_failure__blocks_until_the_retry_also_across_the_wrap);
-    tcase_add_test(tc, test_failure__does_not_block_a_client_that_gave_up);
-    tcase_add_test(tc, test_later_success__replaces_the_retry);
-    tcase_add_test(tc,
-                   test_plain_failure__blocks_until_its_response_is_complete);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

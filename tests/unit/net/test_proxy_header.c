@@ -1,10 +1,9 @@
 /* PROXY protocol headers, and the networks that may send them. */
-#include <check.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "config/networks.h"
 #include "net/wire/proxy_header.h"
+#include "tests/unit/support/runner/test.h"
 
 #define V2 "\r\n\r\n\0\r\nQUIT\n"
 #define ZEROS "\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0"
@@ -48,7 +47,9 @@ static int read_header(const uint8_t bytes[PROXY_HEADER_MAX], char *address)
     return more < 0 ? -1 : size;
 }
 
-START_TEST(test_header__is_read_exactly_and_within_its_limit)
+TEST_CASE("all");
+
+TEST(test_header__is_read_exactly_and_within_its_limit)
 {
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         uint8_t bytes[PROXY_HEADER_MAX] = {0};
@@ -64,9 +65,8 @@ START_TEST(test_header__is_read_exactly_and_within_its_limit)
         }
     }
 }
-END_TEST
 
-START_TEST(test_networks__match_by_prefix)
+TEST(test_networks__match_by_prefix)
 {
     const char *list = "10.0.0.0/9, 192.0.2.7,2001:db8::/32";
     ck_assert(config_networks_are_valid(list) && config_networks_are_valid(""));
@@ -79,19 +79,4 @@ START_TEST(test_networks__match_by_prefix)
     ck_assert(!config_networks_contain("", "::"));
     ck_assert(!config_networks_are_valid("10.0.0.0/"));
     ck_assert(!config_networks_are_valid("::1,localhost"));
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("proxy_header");
-    TCase *tc = tcase_create("all");
-    tcase_add_test(tc, test_header__is_read_exactly_and_within_its_limit);
-    tcase_add_test(tc, test_networks__match_by_prefix);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,13 +1,12 @@
 /* Pipelined Produce requests of a client with a quota, on one simulated
  * broker. */
-#include <check.h>
-
 #include "broker/shard/shard.h"
 #include "partition/record/batch.h"
 #include "schema/alter_client_quotas.h"
 #include "schema/apis.h"
 #include "schema/create_topics.h"
 #include "schema/produce.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/unit_broker.h"
 #include "tests/unit/support/unit_client.h"
 
@@ -113,14 +112,15 @@ static uint64_t pipelined_ms(void)
     return (sim_now_ns(sim) - start) / SIM_MS;
 }
 
-START_TEST(test_quota__that_is_not_reached_allows_pipelining)
+TEST_CASE("quota_pipelining", .timeout = 120, .setup = begin, .teardown = end);
+
+TEST(test_quota__that_is_not_reached_allows_pipelining, 0, 2)
 {
     uint64_t without_ms = pipelined_ms();
     set_quota(_i == 0 ? "producer_byte_rate" : "request_percentage",
               _i == 0 ? 2e6 : 100);
     ck_assert_uint_le(pipelined_ms(), without_ms * 11 / 10);
 }
-END_TEST
 
 /* The number of records that the broker has appended. */
 static int64_t appended(void)
@@ -132,7 +132,7 @@ static int64_t appended(void)
 
 /* Connections that share a quota exceed its burst by at most one request each,
  * also if they got credit under a higher limit (_i = 1). */
-START_TEST(test_quota__is_not_exceeded_by_pipelining)
+TEST(test_quota__is_not_exceeded_by_pipelining, 0, 2)
 {
     const int burst = 100;
     const double limit = burst * VALUE_BYTES / 10.0;
@@ -150,22 +150,4 @@ START_TEST(test_quota__is_not_exceeded_by_pipelining)
     ck_assert_int_le(appended(), burst + CLIENTS);
     sim_run_for(sim, 30 * SIM_S);
     ck_assert_int_le(appended(), 4 * burst + CLIENTS);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("quota_pipelining");
-    TCase *c = tcase_create("quota_pipelining");
-    tcase_set_timeout(c, 120);
-    tcase_add_checked_fixture(c, begin, end);
-    tcase_add_loop_test(c, test_quota__that_is_not_reached_allows_pipelining, 0,
-                        2);
-    tcase_add_loop_test(c, test_quota__is_not_exceeded_by_pipelining, 0, 2);
-    suite_add_tcase(suite, c);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

@@ -1,10 +1,8 @@
 /* Splitting, merging and failing every version of every routed API. */
-#include <check.h>
-#include <stdlib.h>
-
 #include "net/route/rules.h"
 #include "net/route/tree.h"
 #include "schema/apis.h"
+#include "tests/unit/support/runner/test.h"
 
 #define ERROR 6
 #define WIDTH 3
@@ -100,7 +98,9 @@ static void check_version(const struct codec_api *api,
     arena_free(&arena);
 }
 
-START_TEST(test_parts__merge_to_the_response_of_the_whole)
+TEST_CASE("all");
+
+TEST(test_parts__merge_to_the_response_of_the_whole)
 {
     int checked = 0;
     for (int i = 0; i < codec_n_apis; i++) {
@@ -114,18 +114,4 @@ START_TEST(test_parts__merge_to_the_response_of_the_whole)
         }
     }
     ck_assert_int_gt(checked, 140);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("route_tree");
-    TCase *tc = tcase_create("all");
-    tcase_add_test(tc, test_parts__merge_to_the_response_of_the_whole);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

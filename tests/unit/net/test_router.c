@@ -1,7 +1,5 @@
 /* In-process sessions on the first of three simulated brokers. */
-#include <check.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "metadata/security/roles.h"
 #include "net/front.h"
@@ -14,6 +12,7 @@
 #include "schema/apis.h"
 #include "schema/create_acls.h"
 #include "schema/fetch.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/unit_broker.h"
 
 #define BROKERS 3 /* each leads one partition */
@@ -140,7 +139,9 @@ static void expect(const struct reader *r, enum err status, int n_served)
     ck_assert_int_eq(r->n_served, n_served);
 }
 
-START_TEST(test_forgotten_channel__starts_again_unnoticed)
+TEST_CASE("all", .timeout = 120, .teardown = teardown);
+
+TEST(test_forgotten_channel__starts_again_unnoticed)
 {
     struct reader r = {0};
     begin(NULL);
@@ -150,7 +151,6 @@ START_TEST(test_forgotten_channel__starts_again_unnoticed)
     fetch(&r);
     expect(&r, ERR_OK, BROKERS);
 }
-END_TEST
 
 static void on_acl_created(struct route_call *call,
                            struct route_response *response)
@@ -192,7 +192,7 @@ static void create_acl(enum acl_permission permission, const char *principal,
 }
 
 /* The groups are sent once per channel, and resolved by the leader. */
-START_TEST(test_groups__reach_every_leader_after_a_channel_starts_again)
+TEST(test_groups__reach_every_leader_after_a_channel_starts_again)
 {
     struct reader r = {.user = "bob",
                        .groups = {"dev\0ext", sizeof "dev\0ext"}};
@@ -212,9 +212,8 @@ START_TEST(test_groups__reach_every_leader_after_a_channel_starts_again)
     fetch(&r);
     ck_assert_int_eq(r.n_denied, BROKERS);
 }
-END_TEST
 
-START_TEST(test_named_broker__responds_alone_or_is_unreachable)
+TEST(test_named_broker__responds_alone_or_is_unreachable)
 {
     struct reader r = {.broker = 2};
     begin(NULL);
@@ -224,9 +223,8 @@ START_TEST(test_named_broker__responds_alone_or_is_unreachable)
     fetch(&r);
     expect(&r, ERR_UNREACHABLE, 0);
 }
-END_TEST
 
-START_TEST(test_many_long_polls__block_nothing_and_end_with_their_clients)
+TEST(test_many_long_polls__block_nothing_and_end_with_their_clients)
 {
     static struct reader polls[LIMIT_RPC_PENDING + 10];
     struct reader quick = {0};
@@ -246,9 +244,8 @@ START_TEST(test_many_long_polls__block_nothing_and_end_with_their_clients)
     sim_run_for(sim, SIM_S);
     ck_assert_uint_eq(request_memory(0) + request_memory(1), 0);
 }
-END_TEST
 
-START_TEST(test_cut_link__ends_a_long_poll_on_both_sides)
+TEST(test_cut_link__ends_a_long_poll_on_both_sides)
 {
     struct reader r = {.wait_ms = HOUR_MS};
     begin(NULL);
@@ -258,9 +255,8 @@ START_TEST(test_cut_link__ends_a_long_poll_on_both_sides)
     expect(&r, ERR_OK, BROKERS - 1);
     ck_assert_uint_eq(request_memory(1), 0);
 }
-END_TEST
 
-START_TEST(test_older_release__is_sent_nothing)
+TEST(test_older_release__is_sent_nothing)
 {
     static const struct levels older = {LEVEL_OLDEST, LEVEL_ROUTING - 1};
     struct reader r = {0};
@@ -268,9 +264,8 @@ START_TEST(test_older_release__is_sent_nothing)
     fetch(&r);
     expect(&r, ERR_OK, BROKERS - 1);
 }
-END_TEST
 
-START_TEST(test_stopped_broker__fails_calls_and_can_be_freed)
+TEST(test_stopped_broker__fails_calls_and_can_be_freed)
 {
     struct reader r = {.wait_ms = HOUR_MS};
     begin(NULL);
@@ -285,7 +280,6 @@ START_TEST(test_stopped_broker__fails_calls_and_can_be_freed)
     sim_run_for(sim, SIM_S);
     unit_broker_free(&units[0]);
 }
-END_TEST
 
 static void on_status(struct rpc_call *call, enum err status,
                       const uint8_t *body, size_t size)
@@ -320,7 +314,7 @@ static void call_malformed(struct env *env, void *statuses)
     }
 }
 
-START_TEST(test_malformed_envelopes__are_rejected)
+TEST(test_malformed_envelopes__are_rejected)
 {
     int statuses[ERR_COUNT] = {0};
     begin(NULL);
@@ -329,29 +323,4 @@ START_TEST(test_malformed_envelopes__are_rejected)
     ck_assert(statuses[ERR_INVALID] > 0 && statuses[ERR_CLOSED] > 0);
     ck_assert_int_eq(statuses[ERR_TIMEOUT], 0);
     ck_assert_uint_eq(request_memory(1) + request_memory(2), 0);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("router");
-    TCase *tc = tcase_create("all");
-    tcase_set_timeout(tc, 120);
-    tcase_add_checked_fixture(tc, NULL, teardown);
-    tcase_add_test(tc, test_forgotten_channel__starts_again_unnoticed);
-    tcase_add_test(
-        tc, test_groups__reach_every_leader_after_a_channel_starts_again);
-    tcase_add_test(tc, test_named_broker__responds_alone_or_is_unreachable);
-    tcase_add_test(
-        tc, test_many_long_polls__block_nothing_and_end_with_their_clients);
-    tcase_add_test(tc, test_cut_link__ends_a_long_poll_on_both_sides);
-    tcase_add_test(tc, test_older_release__is_sent_nothing);
-    tcase_add_test(tc, test_stopped_broker__fails_calls_and_can_be_freed);
-    tcase_add_test(tc, test_malformed_envelopes__are_rejected);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,11 +1,10 @@
 /* The bounded table of the clients of topics, and merging its rows. */
-#include <check.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "net/usage/client_merge.h"
 #include "net/usage/client_notes.h"
 #include "net/usage/topic_clients.h"
+#include "tests/unit/support/runner/test.h"
 
 #define FLOOD 200000
 #define SLACK 4096
@@ -70,8 +69,10 @@ static struct sum sum_of(const struct topic_clients *table, const char *id,
     return sum;
 }
 
+TEST_CASE("topic_clients", .timeout = 120);
+
 /* The jobs come all at once, or so slowly that the older ones are idle. */
-START_TEST(test_random_client_ids_displace_no_other_user)
+TEST(test_random_client_ids_displace_no_other_user, 0, 2)
 {
     const int64_t step_ms = _i * 1000L, end_ms = FLOOD * step_ms;
     struct topic_clients *table = topic_clients_new();
@@ -94,10 +95,9 @@ START_TEST(test_random_client_ids_displace_no_other_user)
     ck_assert(topic_clients_dropped_ms(table) == USAGE_NEVER);
     topic_clients_free(table);
 }
-END_TEST
 
 /* Rows of different topics or users cannot be folded together. */
-START_TEST(test_dropped_rows_are_a_gap_and_keep_the_last_use)
+TEST(test_dropped_rows_are_a_gap_and_keep_the_last_use, 0, 2)
 {
     struct topic_clients *table = topic_clients_new();
     const struct uuid first = topic_id(0);
@@ -112,14 +112,13 @@ START_TEST(test_dropped_rows_are_a_gap_and_keep_the_last_use)
     ck_assert_int_eq(topic_clients_find(table, &first)->used_ms, 5);
     topic_clients_free(table);
 }
-END_TEST
 
 static bool is_not(const void *gone, const struct uuid *id)
 {
     return !uuid_equal(gone, id);
 }
 
-START_TEST(test_only_writers_and_readers_use_a_topic)
+TEST(test_only_writers_and_readers_use_a_topic)
 {
     struct topic_clients *table = topic_clients_new();
     const struct uuid id = topic_id(1);
@@ -135,9 +134,8 @@ START_TEST(test_only_writers_and_readers_use_a_topic)
     ck_assert_int_eq(sum_of(table, NULL, 9).n, 1);
     topic_clients_free(table);
 }
-END_TEST
 
-START_TEST(test_the_rate_follows_recent_traffic)
+TEST(test_the_rate_follows_recent_traffic)
 {
     struct topic_clients *table = topic_clients_new();
     for (int64_t ms = 0; ms < 35000; ms += 100) {
@@ -147,7 +145,6 @@ START_TEST(test_the_rate_follows_recent_traffic)
     ck_assert_int_eq(sum_of(table, "c", 55000).bytes_per_second, 0);
     topic_clients_free(table);
 }
-END_TEST
 
 static void take_flags(void *flags, const struct client_row *row)
 {
@@ -167,7 +164,7 @@ static int flags_after(struct topic_clients *table, int flags, int64_t now_ms)
     return flags;
 }
 
-START_TEST(test_a_safe_producer_does_not_hide_a_risky_one_of_the_same_name)
+TEST(test_a_safe_producer_does_not_hide_a_risky_one_of_the_same_name)
 {
     struct topic_clients *table = topic_clients_new();
     int64_t now_ms = 0;
@@ -191,9 +188,8 @@ START_TEST(test_a_safe_producer_does_not_hide_a_risky_one_of_the_same_name)
     ck_assert_int_eq(flags_after(table, 0, now_ms), 0);
     topic_clients_free(table);
 }
-END_TEST
 
-START_TEST(test_known_problems)
+TEST(test_known_problems)
 {
     static const struct {
         const char *role, *library;
@@ -223,7 +219,6 @@ START_TEST(test_known_problems)
         ck_assert_msg(n == cases[i].n_notes, "%s", cases[i].library);
     }
 }
-END_TEST
 
 static void count_known(void *arg, const struct client_row *row)
 {
@@ -232,7 +227,7 @@ static void count_known(void *arg, const struct client_row *row)
     ck_assert(row->groups_are_known == (row->groups.size > 0));
 }
 
-START_TEST(test_groups_of_large_tokens_displace_no_client)
+TEST(test_groups_of_large_tokens_displace_no_client)
 {
     static char group[8 << 10];
     struct topic_clients *own = topic_clients_new();
@@ -253,26 +248,4 @@ START_TEST(test_groups_of_large_tokens_displace_no_client)
     ck_assert_int_eq(counts[true], LIMIT_GROUPS_BYTES / sizeof group - 1);
     ck_assert_int_eq(counts[true] + counts[false], 2000);
     topic_clients_free(own);
-}
-
-int main(void)
-{
-    Suite *s = suite_create("topic_clients");
-    TCase *t = tcase_create("topic_clients");
-    tcase_set_timeout(t, 120);
-    tcase_add_loop_test(t, test_random_client_ids_displace_no_other_user, 0, 2);
-    tcase_add_loop_test(t, test_dropped_rows_are_a_gap_and_keep_the_last_use, 0,
-                        2);
-    tcase_add_test(t, test_only_writers_and_readers_use_a_topic);
-    tcase_add_test(t, test_the_rate_follows_recent_traffic);
-    tcase_add_test(
-        t, test_a_safe_producer_does_not_hide_a_risky_one_of_the_same_name);
-    tcase_add_test(t, test_known_problems);
-    tcase_add_test(t, test_groups_of_large_tokens_displace_no_client);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,9 +1,8 @@
 /* The bounded table of traffic and throttle time per client. */
-#include <check.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "net/usage/usage.h"
+#include "tests/unit/support/runner/test.h"
 
 static const struct usage_traffic one_byte = {.bytes_in = 1};
 
@@ -24,7 +23,7 @@ static int count_rows(const struct usage *usage, const struct usage_row **last)
     return n;
 }
 
-START_TEST(test_active_client_survives_many_others)
+TEST(test_active_client_survives_many_others)
 {
     struct usage *usage = usage_new(0, 0, 0);
     const struct usage_row *last = NULL;
@@ -43,9 +42,8 @@ START_TEST(test_active_client_survives_many_others)
     ck_assert_int_eq(last->id, n + 1);
     usage_free(usage);
 }
-END_TEST
 
-START_TEST(test_names_are_kept_apart_and_truncated)
+TEST(test_names_are_kept_apart_and_truncated)
 {
     struct usage *usage = usage_new(0, 0, 0);
     const struct usage_row *last = NULL;
@@ -59,9 +57,8 @@ START_TEST(test_names_are_kept_apart_and_truncated)
     ck_assert(wire_str_is(last->client.host, "10.0.0.1"));
     usage_free(usage);
 }
-END_TEST
 
-START_TEST(test_overlapping_throttles_count_once)
+TEST(test_overlapping_throttles_count_once)
 {
     struct usage *usage = usage_new(0, 0, 0);
     usage_add_throttle(usage, client("u", "c"), "q", 1000, 500);
@@ -72,20 +69,4 @@ START_TEST(test_overlapping_throttles_count_once)
     usage_add_throttle(usage, client("u", "c"), "q", 5000, 50);
     ck_assert_uint_eq(usage_throttled_ms(row, 9000), 750);
     usage_free(usage);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("usage");
-    TCase *t = tcase_create("usage");
-    tcase_add_test(t, test_active_client_survives_many_others);
-    tcase_add_test(t, test_names_are_kept_apart_and_truncated);
-    tcase_add_test(t, test_overlapping_throttles_count_once);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -3,6 +3,7 @@
 #include "partition/limits.h"
 #include "partition/partition_impl.h"
 #include "tests/unit/support/partition_world.h"
+#include "tests/unit/support/runner/test.h"
 
 #define LARGE (LIMIT_SHORT_JOB_BYTES + 1000)
 #define BACKLOG_MAX 100
@@ -98,8 +99,10 @@ static void finish_backlog(void)
     ck_assert_uint_eq(w.shard->validation.packed_bytes, 0);
 }
 
+TEST_CASE("batch_lanes", .timeout = 300);
+
 /* The second size is too large for the shard's thread. */
-START_TEST(test_lanes__a_short_job_waits_for_no_long_one)
+TEST(test_lanes__a_short_job_waits_for_no_long_one, 0, 4)
 {
     begin(_i / 2 ? BACKLOG_MAX : BACKLOG_MAX / 10, _i % 2);
     ck_assert_int_eq(n_submitted, LIMIT_PACKING);
@@ -112,9 +115,8 @@ START_TEST(test_lanes__a_short_job_waits_for_no_long_one)
     finish_backlog();
     world_end();
 }
-END_TEST
 
-START_TEST(test_lanes__partitions_take_turns_with_long_jobs)
+TEST(test_lanes__partitions_take_turns_with_long_jobs, 0, 2)
 {
     begin(_i ? BACKLOG_MAX : BACKLOG_MAX / 10, true);
     struct produced *large = send_zstd(light, LARGE);
@@ -127,9 +129,8 @@ START_TEST(test_lanes__partitions_take_turns_with_long_jobs)
     finish_backlog();
     world_end();
 }
-END_TEST
 
-START_TEST(test_lanes__a_high_compression_level_makes_a_long_job)
+TEST(test_lanes__a_high_compression_level_makes_a_long_job)
 {
     begin(0, false);
     w.config.codec_level++;
@@ -140,10 +141,9 @@ START_TEST(test_lanes__a_high_compression_level_makes_a_long_job)
     expect_offset(d, 0);
     world_end();
 }
-END_TEST
 
 /* Otherwise it could take the memory that the earlier batches wait for. */
-START_TEST(test_lanes__a_short_job_stays_behind_its_own_partition)
+TEST(test_lanes__a_short_job_stays_behind_its_own_partition)
 {
     begin(LIMIT_PACKING + 1, true);
     backlog[n_backlog++] = send_zstd(heavy, 1000);
@@ -152,7 +152,6 @@ START_TEST(test_lanes__a_short_job_stays_behind_its_own_partition)
     finish_backlog();
     world_end();
 }
-END_TEST
 
 static void call_cancel(struct env *env, void *d)
 {
@@ -167,7 +166,7 @@ static void call_fail_waiting(struct env *env, void *arg)
 }
 
 /* It is cancelled or loses its leader, while it is probed or in its lane. */
-START_TEST(test_lanes__a_withdrawn_batch_waits_for_no_long_job)
+TEST(test_lanes__a_withdrawn_batch_waits_for_no_long_job, 0, 4)
 {
     begin(LIMIT_PACKING + 1, true);
     struct produced *d = send_zstd(light, LARGE);
@@ -182,25 +181,4 @@ START_TEST(test_lanes__a_withdrawn_batch_waits_for_no_long_job)
     expect_offset(d, -1);
     finish_backlog();
     world_end();
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("batch_lanes");
-    TCase *c = tcase_create("batch_lanes");
-    tcase_set_timeout(c, 300);
-    tcase_add_loop_test(c, test_lanes__a_short_job_waits_for_no_long_one, 0, 4);
-    tcase_add_loop_test(c, test_lanes__partitions_take_turns_with_long_jobs, 0,
-                        2);
-    tcase_add_test(c, test_lanes__a_high_compression_level_makes_a_long_job);
-    tcase_add_test(c, test_lanes__a_short_job_stays_behind_its_own_partition);
-    tcase_add_loop_test(c, test_lanes__a_withdrawn_batch_waits_for_no_long_job,
-                        0, 4);
-    suite_add_tcase(suite, c);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

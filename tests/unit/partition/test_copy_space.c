@@ -3,6 +3,7 @@
  * small disk. */
 #include "base/log/log.h"
 #include "tests/unit/support/cluster_world.h"
+#include "tests/unit/support/runner/test.h"
 
 #define MIB ((uint64_t)1 << 20)
 #define ERASE_S 5
@@ -176,7 +177,9 @@ static void begin_erasure(uint64_t seed, uint64_t free_bytes)
     trim(3);
 }
 
-START_TEST(test_erasure__waits_until_its_copy_fits)
+TEST_CASE("copy_space", .timeout = 120);
+
+TEST(test_erasure__waits_until_its_copy_fits)
 {
     begin_erasure(1, 15 * MIB);
     expect_wait(LONG);
@@ -191,9 +194,8 @@ START_TEST(test_erasure__waits_until_its_copy_fits)
     ck_assert(!compaction_waits_for_space(small->p));
     end();
 }
-END_TEST
 
-START_TEST(test_erasure__a_small_rest_is_copied_on_a_full_disk)
+TEST(test_erasure__a_small_rest_is_copied_on_a_full_disk)
 {
     begin_erasure(2, 3 * MIB);
     await(is_waiting, NULL);
@@ -206,9 +208,8 @@ START_TEST(test_erasure__a_small_rest_is_copied_on_a_full_disk)
     ck_assert_int_eq(disk_space_level(space()), DISK_ROOM);
     end();
 }
-END_TEST
 
-START_TEST(test_erasure__its_wait_ends_with_the_segment)
+TEST(test_erasure__its_wait_ends_with_the_segment)
 {
     begin_erasure(3, 15 * MIB);
     await(is_waiting, NULL);
@@ -216,10 +217,9 @@ START_TEST(test_erasure__its_wait_ends_with_the_segment)
     sim_run_for(sim, SOON);
     end();
 }
-END_TEST
 
 /* The free space goes up and down, as it does with retention. */
-START_TEST(test_erasure__gives_way_and_backs_off)
+TEST(test_erasure__gives_way_and_backs_off)
 {
     begin_erasure(4, 26 * MIB);
     uint64_t used = used_bytes();
@@ -246,11 +246,11 @@ START_TEST(test_erasure__gives_way_and_backs_off)
     await(is_rewritten, small->p);
     end();
 }
-END_TEST
 
 /* ---- compaction ---------------------------------------------------------- */
+
 /* Of 4 MiB in each segment, only the first records of a few keys stay. */
-START_TEST(test_compaction__a_small_output_is_written_on_a_full_disk)
+TEST(test_compaction__a_small_output_is_written_on_a_full_disk)
 {
     begin(5, 4 * MIB);
     make_compacted();
@@ -265,10 +265,9 @@ START_TEST(test_compaction__a_small_output_is_written_on_a_full_disk)
     check_tables();
     end();
 }
-END_TEST
 
 /* Its records are so few that most keys have only one. */
-START_TEST(test_compaction__a_large_output_waits)
+TEST(test_compaction__a_large_output_waits)
 {
     begin(6, 8 * MIB);
     make_compacted();
@@ -283,7 +282,6 @@ START_TEST(test_compaction__a_large_output_waits)
     check_tables();
     end();
 }
-END_TEST
 
 static void swap_partitions(void)
 {
@@ -296,7 +294,7 @@ static void swap_partitions(void)
 
 /* The waiting erasure has the higher priority. It is tried again whenever its
  * log start moves. In the second round, both jobs are of one partition. */
-START_TEST(test_compaction__is_not_starved_by_a_waiting_erasure)
+TEST(test_compaction__is_not_starved_by_a_waiting_erasure, 0, 2)
 {
     begin(7, 8 * MIB);
     make_compacted();
@@ -320,7 +318,6 @@ START_TEST(test_compaction__is_not_starved_by_a_waiting_erasure)
     sim_run_for(sim, 3 * SOON); /* erasure fits into the freed space */
     end();
 }
-END_TEST
 
 /* ---- repairs ------------------------------------------------------------- */
 static bool is_repaired(void *arg)
@@ -350,7 +347,7 @@ static void begin_refetch(uint64_t seed)
     sim_run_for(sim, SOON);
 }
 
-START_TEST(test_refetch__waits_until_both_copies_fit)
+TEST(test_refetch__waits_until_both_copies_fit)
 {
     begin_refetch(8);
     leave_free(12 * MIB);
@@ -364,9 +361,8 @@ START_TEST(test_refetch__waits_until_both_copies_fit)
     check_tables();
     end();
 }
-END_TEST
 
-START_TEST(test_refetch__gives_way_to_clients)
+TEST(test_refetch__gives_way_to_clients)
 {
     begin_refetch(9);
     leave_free(30 * MIB);
@@ -385,10 +381,9 @@ START_TEST(test_refetch__gives_way_to_clients)
     check_tables();
     end();
 }
-END_TEST
 
 /* No peer is there to send the slot. */
-START_TEST(test_index_rebuild__waits_until_the_index_fits)
+TEST(test_index_rebuild__waits_until_the_index_fits)
 {
     begin(10, MIB);
     scrub = 8 * MIB;
@@ -411,7 +406,6 @@ START_TEST(test_index_rebuild__waits_until_the_index_fits)
     ck_assert(sim_run_while_not(sim, is_repaired, NULL, 2 * SOON));
     end();
 }
-END_TEST
 
 /* ---- transfers ----------------------------------------------------------- */
 static bool has_caught_up(void *arg)
@@ -427,7 +421,7 @@ static void call_drop_reserve(struct env *env, void *arg)
     ck_assert_int_eq(env_fs_reserve(env, "/kept-space", 0), ERR_OK);
 }
 
-START_TEST(test_transfer__waits_until_it_fits)
+TEST(test_transfer__waits_until_it_fits)
 {
     begin(11, MIB);
     start();
@@ -445,11 +439,10 @@ START_TEST(test_transfer__waits_until_it_fits)
     check_replicas();
     end();
 }
-END_TEST
 
 /* The leader has rewritten the segment, so the follower has it twice until the
  * switch. */
-START_TEST(test_transfer__a_second_copy_causes_no_purge)
+TEST(test_transfer__a_second_copy_causes_no_purge)
 {
     bool ran_low = false;
     begin(12, 16 * MIB);
@@ -472,32 +465,4 @@ START_TEST(test_transfer__a_second_copy_causes_no_purge)
     }
     ck_assert(ran_low);
     end();
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("copy_space");
-    TCase *c = tcase_create("copy_space");
-    tcase_set_timeout(c, 120);
-    tcase_add_test(c, test_erasure__waits_until_its_copy_fits);
-    tcase_add_test(c, test_erasure__a_small_rest_is_copied_on_a_full_disk);
-    tcase_add_test(c, test_erasure__its_wait_ends_with_the_segment);
-    tcase_add_test(c, test_erasure__gives_way_and_backs_off);
-    tcase_add_test(c,
-                   test_compaction__a_small_output_is_written_on_a_full_disk);
-    tcase_add_test(c, test_compaction__a_large_output_waits);
-    tcase_add_loop_test(c, test_compaction__is_not_starved_by_a_waiting_erasure,
-                        0, 2);
-    tcase_add_test(c, test_refetch__waits_until_both_copies_fit);
-    tcase_add_test(c, test_refetch__gives_way_to_clients);
-    tcase_add_test(c, test_index_rebuild__waits_until_the_index_fits);
-    tcase_add_test(c, test_transfer__waits_until_it_fits);
-    tcase_add_test(c, test_transfer__a_second_copy_causes_no_purge);
-    suite_add_tcase(suite, c);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

@@ -4,6 +4,7 @@
 #include "raft/recovery/catchup.h"
 #include "tests/unit/support/cluster_world.h"
 #include "tests/unit/support/disk_search.h"
+#include "tests/unit/support/runner/test.h"
 
 #define ERASE_S 20
 #define DEADLINE (3 * ERASE_S * SIM_S)
@@ -106,9 +107,11 @@ static void restart_running(void)
     sim_run_for(sim, DEADLINE);
 }
 
+TEST_CASE("erasure", .timeout = 120);
+
 /* The log start is inside a batch. In the second round, that batch is in a
  * closed segment, which needs no roll entry. */
-START_TEST(test_erasure__trimmed_idle_partition)
+TEST(test_erasure__trimmed_idle_partition, 0, 2)
 {
     begin(1);
     config.segment_bytes = _i == 0 ? 300000 : 5000;
@@ -129,9 +132,8 @@ START_TEST(test_erasure__trimmed_idle_partition)
     expect_readable_from(start);
     end();
 }
-END_TEST
 
-START_TEST(test_erasure__busy_partition_before_finalization)
+TEST(test_erasure__busy_partition_before_finalization)
 {
     begin(2);
     bypass_level = LEVEL_ROLL_ENTRIES - 1;
@@ -148,9 +150,8 @@ START_TEST(test_erasure__busy_partition_before_finalization)
     check_replicas();
     end();
 }
-END_TEST
 
-START_TEST(test_erasure__broker_that_was_down)
+TEST(test_erasure__broker_that_was_down, 0, 2)
 {
     begin(3);
     world_start();
@@ -170,7 +171,57 @@ START_TEST(test_erasure__broker_that_was_down)
     expect_readable_from(20);
     end();
 }
-END_TEST
+
+static void start_compacted(int64_t ahead_ms)
+{
+    keyed = config.cleanup_compact = true;
+    config.cleanup_delete = false;
+    config.min_cleanable_dirty_ratio = 1;
+    config.delete_retention_ms = 1000;
+    config.max_compaction_lag_ms = 30000;
+    world_start();
+    producer.later_ms = env_wall_ms(nodes[0].p->env) + ahead_ms;
+}
+
+TEST(test_erasure__max_compaction_lag_of_idle_partition, 0, 2)
+{
+    begin(4);
+    start_compacted(_i * AHEAD_MS);
+    ck_assert(produce_until(100, 60));
+    int64_t deleted = key_of(63) - KEYS_OFTEN;
+    sim_run_for(sim, 25 * SIM_S);
+    ck_assert_int_eq(check_tables(), producer.value);
+    ck_assert_str_ne(holder(&nodes[0], deleted), "");
+    sim_run_for(sim, 5 * SIM_S + DEADLINE);
+    for (int i = 0; i < N; i++) {
+        ck_assert_str_eq(holder(&nodes[i], deleted), "");
+        ck_assert_str_ne(holder(&nodes[i], KEYS_ONCE - 1), "");
+    }
+    expect_no_more_writes();
+    restart_running();
+    ck_assert_int_eq(leader()->p->log.end.v, producer.value);
+    end();
+}
+
+/* No later batch is old enough to close the segment, and the partition always
+ * has batches to flush. */
+TEST(test_erasure__max_compaction_lag_after_a_future_timestamp)
+{
+    begin(5);
+    config.segment_bytes = 100 << 20;
+    start_compacted(AHEAD_MS);
+    ck_assert(produce_until(100, 60));
+    producer.later_ms -= AHEAD_MS;
+    uint64_t until_ns = sim_now_ns(sim) + 40 * SIM_S;
+    while (leader()->p->roll.last.v == 0) {
+        ck_assert_uint_lt(sim_now_ns(sim), until_ns);
+        ck_assert(produce_until(producer.n + 1, 60));
+        sim_run_for(sim, 5 * SIM_MS);
+    }
+    sim_run_for(sim, 15 * SIM_S);
+    ck_assert_int_gt(segments_compacted(&leader()->p->segments).v, 0);
+    end();
+}
 
 static void finalize(void)
 {
@@ -197,7 +248,7 @@ static void expect_late_until_finalized(void)
     }
 }
 
-START_TEST(test_erasure__idle_partition_waits_for_finalization)
+TEST(test_erasure__idle_partition_waits_for_finalization)
 {
     begin(6);
     bypass_level = LEVEL_ROLL_ENTRIES - 1;
@@ -209,12 +260,11 @@ START_TEST(test_erasure__idle_partition_waits_for_finalization)
     expect_erased_below(20);
     end();
 }
-END_TEST
 
 /* The log start is where the leader's active segment begins, so only the
  * followers have something to erase. In the second round, every broker has
  * forgotten the trim. */
-START_TEST(test_erasure__followers_with_other_segments)
+TEST(test_erasure__followers_with_other_segments, 0, 2)
 {
     begin(7);
     start_with_preferred_leader();
@@ -236,22 +286,8 @@ START_TEST(test_erasure__followers_with_other_segments)
     expect_readable_from(start);
     end();
 }
-END_TEST
 
-START_TEST(test_erasure__short_interval)
-{
-    begin(13);
-    erase_ms = 2000;
-    start_with_preferred_leader();
-    ck_assert(produce_until(30, 60));
-    trim(20); /* takes a second */
-    sim_run_for(sim, 3 * erase_ms * SIM_MS - SIM_S);
-    expect_erased_below(20);
-    end();
-}
-END_TEST
-
-START_TEST(test_erasure__restarts_do_not_postpone_the_rewrite)
+TEST(test_erasure__restarts_do_not_postpone_the_rewrite)
 {
     begin(8);
     world_start();
@@ -270,7 +306,6 @@ START_TEST(test_erasure__restarts_do_not_postpone_the_rewrite)
     }
     end();
 }
-END_TEST
 
 static bool reject_bytes(struct group_fetch *fetch, const uint8_t *bytes)
 {
@@ -292,7 +327,7 @@ static void call_read_from_peers(struct env *env, void *fetch)
 
 /* The followers' flushes cannot drop the segments, because a peer reads them.
  */
-START_TEST(test_erasure__all_records_while_a_peer_reads)
+TEST(test_erasure__all_records_while_a_peer_reads)
 {
     struct group_fetch fetch = {
         .range = {0, 0, 100}, .check = reject_bytes, .cb = ignore_bytes};
@@ -314,7 +349,6 @@ START_TEST(test_erasure__all_records_while_a_peer_reads)
     check_replicas();
     end();
 }
-END_TEST
 
 static bool has_received_segments(void *node)
 {
@@ -324,7 +358,7 @@ static bool has_received_segments(void *node)
 
 /* The leader dies during the transfer. Its successor still has the entries in
  * memory, and the follower cuts them into other segments. */
-START_TEST(test_erasure__files_of_a_cancelled_transfer)
+TEST(test_erasure__files_of_a_cancelled_transfer)
 {
     begin(10);
     producer.size = 20000;
@@ -363,62 +397,8 @@ START_TEST(test_erasure__files_of_a_cancelled_transfer)
     expect_readable_from(start);
     end();
 }
-END_TEST
 
-static void start_compacted(int64_t ahead_ms)
-{
-    keyed = config.cleanup_compact = true;
-    config.cleanup_delete = false;
-    config.min_cleanable_dirty_ratio = 1;
-    config.delete_retention_ms = 1000;
-    config.max_compaction_lag_ms = 30000;
-    world_start();
-    producer.later_ms = env_wall_ms(nodes[0].p->env) + ahead_ms;
-}
-
-START_TEST(test_erasure__max_compaction_lag_of_idle_partition)
-{
-    begin(4);
-    start_compacted(_i * AHEAD_MS);
-    ck_assert(produce_until(100, 60));
-    int64_t deleted = key_of(63) - KEYS_OFTEN;
-    sim_run_for(sim, 25 * SIM_S);
-    ck_assert_int_eq(check_tables(), producer.value);
-    ck_assert_str_ne(holder(&nodes[0], deleted), "");
-    sim_run_for(sim, 5 * SIM_S + DEADLINE);
-    for (int i = 0; i < N; i++) {
-        ck_assert_str_eq(holder(&nodes[i], deleted), "");
-        ck_assert_str_ne(holder(&nodes[i], KEYS_ONCE - 1), "");
-    }
-    expect_no_more_writes();
-    restart_running();
-    ck_assert_int_eq(leader()->p->log.end.v, producer.value);
-    end();
-}
-END_TEST
-
-/* No later batch is old enough to close the segment, and the partition always
- * has batches to flush. */
-START_TEST(test_erasure__max_compaction_lag_after_a_future_timestamp)
-{
-    begin(5);
-    config.segment_bytes = 100 << 20;
-    start_compacted(AHEAD_MS);
-    ck_assert(produce_until(100, 60));
-    producer.later_ms -= AHEAD_MS;
-    uint64_t until_ns = sim_now_ns(sim) + 40 * SIM_S;
-    while (leader()->p->roll.last.v == 0) {
-        ck_assert_uint_lt(sim_now_ns(sim), until_ns);
-        ck_assert(produce_until(producer.n + 1, 60));
-        sim_run_for(sim, 5 * SIM_MS);
-    }
-    sim_run_for(sim, 15 * SIM_S);
-    ck_assert_int_gt(segments_compacted(&leader()->p->segments).v, 0);
-    end();
-}
-END_TEST
-
-START_TEST(test_erasure__max_compaction_lag_waits_for_finalization)
+TEST(test_erasure__max_compaction_lag_waits_for_finalization)
 {
     begin(11);
     bypass_level = LEVEL_ROLL_ENTRIES - 1;
@@ -429,10 +409,9 @@ START_TEST(test_erasure__max_compaction_lag_waits_for_finalization)
     ck_assert_int_lt(check_tables(), producer.value);
     end();
 }
-END_TEST
 
 /* The last batch has other tombstones too in some rounds. */
-START_TEST(test_erasure__last_record_stays_until_another_follows)
+TEST(test_erasure__last_record_stays_until_another_follows, 0, 6)
 {
     struct reading r;
     begin(12);
@@ -457,7 +436,6 @@ START_TEST(test_erasure__last_record_stays_until_another_follows)
     check_tables();
     end();
 }
-END_TEST
 
 /* ---- roll entries at random ---------------------------------------------- */
 static void call_roll(struct env *env, void *arg)
@@ -523,7 +501,7 @@ static void random_step(struct prng *prng)
 
 /* Replicas flush at different times, cut their segments at different sizes,
  * bypass the WAL in odd rounds, and catch up by transfers. */
-START_TEST(test_roll__segments_of_one_name_are_alike)
+TEST(test_roll__segments_of_one_name_are_alike, 0, 12)
 {
     enum { STEPS = 300 };
     static uint64_t firsts[STEPS * 4 * 3 + 1];
@@ -558,37 +536,15 @@ START_TEST(test_roll__segments_of_one_name_are_alike)
     }
     end();
 }
-END_TEST
 
-int main(void)
+TEST(test_erasure__short_interval)
 {
-    Suite *suite = suite_create("erasure");
-    TCase *tcase = tcase_create("erasure");
-    tcase_set_timeout(tcase, 120);
-    tcase_add_loop_test(tcase, test_erasure__trimmed_idle_partition, 0, 2);
-    tcase_add_test(tcase, test_erasure__busy_partition_before_finalization);
-    tcase_add_loop_test(tcase, test_erasure__broker_that_was_down, 0, 2);
-    tcase_add_loop_test(
-        tcase, test_erasure__max_compaction_lag_of_idle_partition, 0, 2);
-    tcase_add_test(tcase,
-                   test_erasure__max_compaction_lag_after_a_future_timestamp);
-    tcase_add_test(tcase, test_erasure__idle_partition_waits_for_finalization);
-    tcase_add_loop_test(tcase, test_erasure__followers_with_other_segments, 0,
-                        2);
-    tcase_add_test(tcase, test_erasure__restarts_do_not_postpone_the_rewrite);
-    tcase_add_test(tcase, test_erasure__all_records_while_a_peer_reads);
-    tcase_add_test(tcase, test_erasure__files_of_a_cancelled_transfer);
-    tcase_add_test(tcase,
-                   test_erasure__max_compaction_lag_waits_for_finalization);
-    tcase_add_loop_test(
-        tcase, test_erasure__last_record_stays_until_another_follows, 0, 6);
-    tcase_add_loop_test(tcase, test_roll__segments_of_one_name_are_alike, 0,
-                        12);
-    tcase_add_test(tcase, test_erasure__short_interval);
-    suite_add_tcase(suite, tcase);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
+    begin(13);
+    erase_ms = 2000;
+    start_with_preferred_leader();
+    ck_assert(produce_until(30, 60));
+    trim(20); /* takes a second */
+    sim_run_for(sim, 3 * erase_ms * SIM_MS - SIM_S);
+    expect_erased_below(20);
+    end();
 }

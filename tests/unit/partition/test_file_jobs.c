@@ -13,6 +13,7 @@
 #include "raft/recovery/catchup.h"
 #include "tests/sim/sim_bucket.h"
 #include "tests/unit/support/cluster_world.h"
+#include "tests/unit/support/runner/test.h"
 
 #define BIT(name) JOB_BIT(JOB_##name)
 
@@ -835,7 +836,9 @@ static void run_pair(void)
     ck_assert(survives_crash);
 }
 
-START_TEST(test_file_jobs__every_pair)
+TEST_CASE("file_jobs", .timeout = 600);
+
+TEST(test_file_jobs__every_pair, 0, JOBS)
 {
     const char *seed = getenv("FILE_JOBS_SEED");
     int n_failed = 0;
@@ -851,20 +854,4 @@ START_TEST(test_file_jobs__every_pair)
     producer_end();
     sim_free(sim);
     sim_bucket_free(bucket);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("file_jobs");
-    TCase *tc = tcase_create("file_jobs");
-    (void)check_tables, (void)check_replicas;
-    tcase_set_timeout(tc, 600);
-    tcase_add_loop_test(tc, test_file_jobs__every_pair, 0, JOBS);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

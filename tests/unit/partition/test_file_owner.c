@@ -5,6 +5,7 @@
 #include "partition/limits.h"
 #include "raft/recovery/catchup.h"
 #include "tests/unit/support/cluster_world.h"
+#include "tests/unit/support/runner/test.h"
 
 /* ---- the table ----------------------------------------------------------- */
 static bool waits_for(enum file_job job, enum file_job holder)
@@ -18,7 +19,9 @@ static bool both_do(enum file_job a, enum file_job b, unsigned access)
            (file_rule(b)->does & access) != 0;
 }
 
-START_TEST(test_table__writers_exclude_each_other)
+TEST_CASE("file_owner", .timeout = 300);
+
+TEST(test_table__writers_exclude_each_other)
 {
     for (enum file_job a = 0; a < N_FILE_JOBS; a++) {
         ck_assert(file_rule(a)->does != 0 || file_rule(a)->waits_for != 0);
@@ -31,59 +34,8 @@ START_TEST(test_table__writers_exclude_each_other)
         }
     }
 }
-END_TEST
 
-/* Pairs beyond those of two writers, with the reason for each. */
-START_TEST(test_table__known_conflicts)
-{
-    static const enum file_job pairs[][2] = {
-        /* the list changes under a worker's copy of it */
-        {JOB_EXPIRE, JOB_FLUSH},
-        {JOB_EXPIRE, JOB_COMPACTION_SWITCH},
-        {JOB_EXPIRE, JOB_INDEX_REBUILD},
-        {JOB_EXPIRE, JOB_RECEIVE},
-        {JOB_DROP_ALL, JOB_COMPACTION},
-        /* two workers write the active segment */
-        {JOB_BYPASS, JOB_CUT},
-        {JOB_BYPASS, JOB_RECEIVE},
-        {JOB_RESTORE, JOB_FLUSH},
-        {JOB_RESTORE, JOB_RECEIVE},
-        {JOB_RESTORE, JOB_REPAIR},
-        {JOB_RESTORE, JOB_INDEX_REBUILD},
-        /* a write goes to a file that a restore will replace */
-        {JOB_BYPASS, JOB_UNRESTORED},
-        {JOB_INDEX_REBUILD, JOB_UNRESTORED},
-        {JOB_FLUSH_WRITE, JOB_UNRESTORED},
-        /* a file is overwritten while it is being copied */
-        {JOB_KEEP_SPARES, JOB_MOVE},
-        /* a late removal or cut hits a new file */
-        {JOB_RECEIVE, JOB_REMOVE},
-        {JOB_RECEIVE, JOB_RECYCLE},
-        {JOB_RECYCLE, JOB_REMOVE},
-        {JOB_RECYCLE, JOB_RECEIVE},
-        {JOB_RECYCLE, JOB_REFETCH},
-        /* a repair creates the files of a segment that has left the log */
-        {JOB_EXPIRE, JOB_RECREATE},
-        {JOB_FLUSH, JOB_RECREATE},
-        {JOB_COMPACTION_SWITCH, JOB_RECREATE},
-        {JOB_REFETCH_SWITCH, JOB_RECREATE},
-        {JOB_RECEIVE, JOB_RECREATE},
-        /* a peer or the store is told of segments that are being replaced */
-        {JOB_MANIFEST, JOB_COMPACTION_SWITCH},
-        {JOB_DESCRIBE, JOB_REFETCH_SWITCH},
-        {JOB_UPLOAD, JOB_COMPACTION},
-        {JOB_REPORT_COMPACTED, JOB_COMPACTION},
-        {JOB_REPORT_COMPACTED, JOB_RECEIVE},
-        {JOB_DROP_SNAPSHOT, JOB_LEASE},
-        {JOB_REPAIR, JOB_REFETCH},
-    };
-    for (size_t i = 0; i < sizeof pairs / sizeof *pairs; i++) {
-        ck_assert_msg(waits_for(pairs[i][0], pairs[i][1]), "pair %zu", i);
-    }
-}
-END_TEST
-
-START_TEST(test_table__no_long_job_delays_a_flush)
+TEST(test_table__no_long_job_delays_a_flush)
 {
     file_job_set lasting = JOB_BIT(JOB_COMPACTION) | JOB_BIT(JOB_REFETCH) |
                            JOB_BIT(JOB_REPAIR) | JOB_BIT(JOB_LEASE) |
@@ -93,7 +45,6 @@ START_TEST(test_table__no_long_job_delays_a_flush)
         ck_assert(!file_job_is_behind(JOB_FLUSH, JOB_BIT(job), 0));
     }
 }
-END_TEST
 
 /* ---- the queue ----------------------------------------------------------- */
 static struct node *node;
@@ -150,7 +101,7 @@ static void request(struct partition *p)
     n_begun += files_request(p, waiter, request);
 }
 
-START_TEST(test_queue__every_waiter_resumes_once)
+TEST(test_queue__every_waiter_resumes_once)
 {
     begin();
     for (holder = 0; holder < N_FILE_JOBS; holder++) {
@@ -167,7 +118,6 @@ START_TEST(test_queue__every_waiter_resumes_once)
     }
     end();
 }
-END_TEST
 
 static void request_after_flush(struct partition *p)
 {
@@ -177,7 +127,7 @@ static void request_after_flush(struct partition *p)
     }
 }
 
-START_TEST(test_queue__a_flush_goes_first)
+TEST(test_queue__a_flush_goes_first)
 {
     begin();
     holder = JOB_CUT;
@@ -191,7 +141,6 @@ START_TEST(test_queue__a_flush_goes_first)
     ck_assert_int_eq(n_begun, 1);
     end();
 }
-END_TEST
 
 static void delete_replica(struct partition *p)
 {
@@ -220,7 +169,7 @@ static void begin_with_lease(void)
     ck_assert_uint_gt(retention_expired_segments(node->p), 0);
 }
 
-START_TEST(test_queue__a_replica_is_deleted_while_jobs_wait)
+TEST(test_queue__a_replica_is_deleted_while_jobs_wait)
 {
     begin_with_lease();
     ck_assert_uint_ne(node->p->files.waiting, 0);
@@ -229,7 +178,6 @@ START_TEST(test_queue__a_replica_is_deleted_while_jobs_wait)
     producer_end();
     sim_free(sim);
 }
-END_TEST
 
 /* ---- yielding ------------------------------------------------------------ */
 static void make_disk_low(struct partition *p)
@@ -239,16 +187,15 @@ static void make_disk_low(struct partition *p)
     ck_assert(disk_space_runs_low(p->shard->options.space));
 }
 
-START_TEST(test_yield__a_lease_keeps_segments_for_a_limited_time)
+TEST(test_yield__a_lease_keeps_segments_for_a_limited_time)
 {
     begin_with_lease();
     sim_run_for(sim, LIMIT_SEND_DELAY_MS * SIM_MS);
     ck_assert_uint_eq(retention_expired_segments(node->p), 0);
     end();
 }
-END_TEST
 
-START_TEST(test_yield__a_lease_keeps_no_segment_on_a_low_disk)
+TEST(test_yield__a_lease_keeps_no_segment_on_a_low_disk)
 {
     begin_with_lease();
     run(make_disk_low);
@@ -256,43 +203,9 @@ START_TEST(test_yield__a_lease_keeps_no_segment_on_a_low_disk)
     ck_assert_uint_eq(retention_expired_segments(node->p), 0);
     end();
 }
-END_TEST
-
-static void expect_one_compaction(struct partition *p)
-{
-    ck_assert(!files_available(p, JOB_COMPACTION));
-    make_disk_low(p);
-    ck_assert(files_available(p, JOB_COMPACTION));
-    transfer_outdated(p, "compaction");
-    ck_assert(!files_available(p, JOB_COMPACTION));
-}
-
-START_TEST(test_yield__a_low_disk_restarts_a_transfer_once)
-{
-    begin();
-    run(lease);
-    run(expect_one_compaction);
-    end();
-}
-END_TEST
-
-/* It would hold back uploads, and the corrupt records, for a whole move. */
-START_TEST(test_yield__a_refetch_waits_for_a_limited_time)
-{
-    begin();
-    run(lease);
-    waiter = JOB_REFETCH_SWITCH;
-    run(request);
-    sim_run_for(sim, LIMIT_SEND_DELAY_MS / 2 * SIM_MS);
-    ck_assert(n_begun == 0 && !files_available(node->p, JOB_MANIFEST));
-    sim_run_for(sim, LIMIT_SEND_DELAY_MS * SIM_MS);
-    ck_assert_int_eq(n_begun, 1);
-    end();
-}
-END_TEST
 
 /* A transfer may be extending an expired segment. */
-START_TEST(test_yield__retention_waits_for_a_received_transfer)
+TEST(test_yield__retention_waits_for_a_received_transfer)
 {
     begin_with_lease();
     holder = JOB_RECEIVE;
@@ -304,7 +217,6 @@ START_TEST(test_yield__retention_waits_for_a_received_transfer)
     ck_assert_uint_eq(retention_expired_segments(node->p), 0);
     end();
 }
-END_TEST
 
 /* ---- jobs that wait for each other --------------------------------------- */
 static char obstacle[LIMIT_PATH];
@@ -328,76 +240,8 @@ static void remove_obstacle(struct partition *p)
     ck_assert(env_dir_remove(p->env, obstacle) == ERR_OK);
 }
 
-static void delete_active_log(struct partition *p)
-{
-    char path[LIMIT_PATH];
-    segment_path(path, p->dir, flush_state(&p->flush)->base.v, "log");
-    ck_assert(env_file_unlink(p->env, path) == ERR_OK);
-}
-
-static bool restore_waits(void *p)
-{
-    return files_is_waiting(&((struct partition *)p)->files, JOB_RESTORE);
-}
-
-/* A busy partition has no pause between flushes in which a timer could fire. */
-START_TEST(test_starvation__a_restore_follows_a_flush_at_once)
-{
-    char path[LIMIT_PATH];
-    begin();
-    holder = JOB_FLUSH;
-    run(hold);
-    run(delete_active_log);
-    ck_assert(sim_run_while_not(sim, restore_waits, node->p, 3 * SIM_S));
-    run(release);
-    segment_path(path, node->p->dir, flush_state(&node->p->flush)->base.v,
-                 "log");
-    ck_assert(!env_path_is_missing(node->p->env, path));
-    end();
-}
-END_TEST
-
-static void expect_rebuild_first(struct partition *p)
-{
-    ck_assert(!files_request(p, JOB_INDEX_REBUILD, request));
-    ck_assert(!files_available(p, JOB_COMPACTION));
-    files_acquire(p, JOB_UNRESTORED); /* this wait has no bound */
-    ck_assert(files_available(p, JOB_COMPACTION));
-    files_release(p, JOB_UNRESTORED);
-    files_cancel(p, JOB_INDEX_REBUILD);
-}
-
-START_TEST(test_starvation__no_compaction_overtakes_a_rebuild)
-{
-    begin();
-    holder = JOB_FLUSH;
-    run(hold);
-    run(expect_rebuild_first);
-    run(release);
-    end();
-}
-END_TEST
-
-static void expect_refetch(struct partition *p)
-{
-    files_acquire(p, JOB_REPAIR);
-    ck_assert(!files_request(p, JOB_RESTORE, request));
-    ck_assert(files_available(p, JOB_REFETCH));
-    files_release(p, JOB_REPAIR);
-    ck_assert(!files_available(p, JOB_REPAIR));
-    files_cancel(p, JOB_RESTORE);
-}
-
-START_TEST(test_starvation__a_repair_reaches_its_refetch)
-{
-    begin();
-    run(expect_refetch);
-    end();
-}
-END_TEST
-
 /* The rebuild waits for the restore, which must not wait for its repair. */
-START_TEST(test_deadlock__a_restore_passes_a_waiting_rebuild)
+TEST(test_deadlock__a_restore_passes_a_waiting_rebuild)
 {
     begin();
     for (int i = 1; i < N; i++) {
@@ -417,33 +261,148 @@ START_TEST(test_deadlock__a_restore_passes_a_waiting_rebuild)
     sim_net_heal_all(sim);
     end();
 }
-END_TEST
 
-int main(void)
+/* Pairs beyond those of two writers, with the reason for each. */
+TEST(test_table__known_conflicts)
 {
-    Suite *suite = suite_create("file_owner");
-    TCase *tc = tcase_create("file_owner");
-    (void)check_tables, (void)crash;
-    tcase_set_timeout(tc, 300);
-    tcase_add_test(tc, test_table__writers_exclude_each_other);
-    tcase_add_test(tc, test_table__no_long_job_delays_a_flush);
-    tcase_add_test(tc, test_queue__every_waiter_resumes_once);
-    tcase_add_test(tc, test_queue__a_flush_goes_first);
-    tcase_add_test(tc, test_queue__a_replica_is_deleted_while_jobs_wait);
-    tcase_add_test(tc, test_yield__a_lease_keeps_segments_for_a_limited_time);
-    tcase_add_test(tc, test_yield__a_lease_keeps_no_segment_on_a_low_disk);
-    tcase_add_test(tc, test_yield__retention_waits_for_a_received_transfer);
-    tcase_add_test(tc, test_deadlock__a_restore_passes_a_waiting_rebuild);
-    tcase_add_test(tc, test_table__known_conflicts);
-    tcase_add_test(tc, test_yield__a_low_disk_restarts_a_transfer_once);
-    tcase_add_test(tc, test_yield__a_refetch_waits_for_a_limited_time);
-    tcase_add_test(tc, test_starvation__a_restore_follows_a_flush_at_once);
-    tcase_add_test(tc, test_starvation__no_compaction_overtakes_a_rebuild);
-    tcase_add_test(tc, test_starvation__a_repair_reaches_its_refetch);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
+    static const enum file_job pairs[][2] = {
+        /* the list changes under a worker's copy of it */
+        {JOB_EXPIRE, JOB_FLUSH},
+        {JOB_EXPIRE, JOB_COMPACTION_SWITCH},
+        {JOB_EXPIRE, JOB_INDEX_REBUILD},
+        {JOB_EXPIRE, JOB_RECEIVE},
+        {JOB_DROP_ALL, JOB_COMPACTION},
+        /* two workers write the active segment */
+        {JOB_BYPASS, JOB_CUT},
+        {JOB_BYPASS, JOB_RECEIVE},
+        {JOB_RESTORE, JOB_FLUSH},
+        {JOB_RESTORE, JOB_RECEIVE},
+        {JOB_RESTORE, JOB_REPAIR},
+        {JOB_RESTORE, JOB_INDEX_REBUILD},
+        /* a write goes to a file that a restore will replace */
+        {JOB_BYPASS, JOB_UNRESTORED},
+        {JOB_INDEX_REBUILD, JOB_UNRESTORED},
+        {JOB_FLUSH_WRITE, JOB_UNRESTORED},
+        /* a file is overwritten while it is being copied */
+        {JOB_KEEP_SPARES, JOB_MOVE},
+        /* a late removal or cut hits a new file */
+        {JOB_RECEIVE, JOB_REMOVE},
+        {JOB_RECEIVE, JOB_RECYCLE},
+        {JOB_RECYCLE, JOB_REMOVE},
+        {JOB_RECYCLE, JOB_RECEIVE},
+        {JOB_RECYCLE, JOB_REFETCH},
+        /* a repair creates the files of a segment that has left the log */
+        {JOB_EXPIRE, JOB_RECREATE},
+        {JOB_FLUSH, JOB_RECREATE},
+        {JOB_COMPACTION_SWITCH, JOB_RECREATE},
+        {JOB_REFETCH_SWITCH, JOB_RECREATE},
+        {JOB_RECEIVE, JOB_RECREATE},
+        /* a peer or the store is told of segments that are being replaced */
+        {JOB_MANIFEST, JOB_COMPACTION_SWITCH},
+        {JOB_DESCRIBE, JOB_REFETCH_SWITCH},
+        {JOB_UPLOAD, JOB_COMPACTION},
+        {JOB_REPORT_COMPACTED, JOB_COMPACTION},
+        {JOB_REPORT_COMPACTED, JOB_RECEIVE},
+        {JOB_DROP_SNAPSHOT, JOB_LEASE},
+        {JOB_REPAIR, JOB_REFETCH},
+    };
+    for (size_t i = 0; i < sizeof pairs / sizeof *pairs; i++) {
+        ck_assert_msg(waits_for(pairs[i][0], pairs[i][1]), "pair %zu", i);
+    }
+}
+
+static void expect_one_compaction(struct partition *p)
+{
+    ck_assert(!files_available(p, JOB_COMPACTION));
+    make_disk_low(p);
+    ck_assert(files_available(p, JOB_COMPACTION));
+    transfer_outdated(p, "compaction");
+    ck_assert(!files_available(p, JOB_COMPACTION));
+}
+
+TEST(test_yield__a_low_disk_restarts_a_transfer_once)
+{
+    begin();
+    run(lease);
+    run(expect_one_compaction);
+    end();
+}
+
+/* It would hold back uploads, and the corrupt records, for a whole move. */
+TEST(test_yield__a_refetch_waits_for_a_limited_time)
+{
+    begin();
+    run(lease);
+    waiter = JOB_REFETCH_SWITCH;
+    run(request);
+    sim_run_for(sim, LIMIT_SEND_DELAY_MS / 2 * SIM_MS);
+    ck_assert(n_begun == 0 && !files_available(node->p, JOB_MANIFEST));
+    sim_run_for(sim, LIMIT_SEND_DELAY_MS * SIM_MS);
+    ck_assert_int_eq(n_begun, 1);
+    end();
+}
+
+static void delete_active_log(struct partition *p)
+{
+    char path[LIMIT_PATH];
+    segment_path(path, p->dir, flush_state(&p->flush)->base.v, "log");
+    ck_assert(env_file_unlink(p->env, path) == ERR_OK);
+}
+
+static bool restore_waits(void *p)
+{
+    return files_is_waiting(&((struct partition *)p)->files, JOB_RESTORE);
+}
+
+/* A busy partition has no pause between flushes in which a timer could fire. */
+TEST(test_starvation__a_restore_follows_a_flush_at_once)
+{
+    char path[LIMIT_PATH];
+    begin();
+    holder = JOB_FLUSH;
+    run(hold);
+    run(delete_active_log);
+    ck_assert(sim_run_while_not(sim, restore_waits, node->p, 3 * SIM_S));
+    run(release);
+    segment_path(path, node->p->dir, flush_state(&node->p->flush)->base.v,
+                 "log");
+    ck_assert(!env_path_is_missing(node->p->env, path));
+    end();
+}
+
+static void expect_rebuild_first(struct partition *p)
+{
+    ck_assert(!files_request(p, JOB_INDEX_REBUILD, request));
+    ck_assert(!files_available(p, JOB_COMPACTION));
+    files_acquire(p, JOB_UNRESTORED); /* this wait has no bound */
+    ck_assert(files_available(p, JOB_COMPACTION));
+    files_release(p, JOB_UNRESTORED);
+    files_cancel(p, JOB_INDEX_REBUILD);
+}
+
+TEST(test_starvation__no_compaction_overtakes_a_rebuild)
+{
+    begin();
+    holder = JOB_FLUSH;
+    run(hold);
+    run(expect_rebuild_first);
+    run(release);
+    end();
+}
+
+static void expect_refetch(struct partition *p)
+{
+    files_acquire(p, JOB_REPAIR);
+    ck_assert(!files_request(p, JOB_RESTORE, request));
+    ck_assert(files_available(p, JOB_REFETCH));
+    files_release(p, JOB_REPAIR);
+    ck_assert(!files_available(p, JOB_REPAIR));
+    files_cancel(p, JOB_RESTORE);
+}
+
+TEST(test_starvation__a_repair_reaches_its_refetch)
+{
+    begin();
+    run(expect_refetch);
+    end();
 }

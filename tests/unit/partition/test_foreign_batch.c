@@ -1,8 +1,7 @@
 /* Converting and cutting the batches of other clusters. */
-#include <check.h>
-
 #include "partition/record/foreign_batch.h"
 #include "tests/unit/support/foreign_records.h"
+#include "tests/unit/support/runner/test.h"
 
 static int64_t expected_timestamp(const struct legacy *m, int64_t i)
 {
@@ -33,7 +32,9 @@ static int64_t check_converted(const struct legacy *m, const uint8_t *batch,
     return i;
 }
 
-START_TEST(test_foreign__old_messages_keep_offsets_and_timestamps)
+TEST_CASE("foreign_batch", .timeout = 300);
+
+TEST(test_foreign__old_messages_keep_offsets_and_timestamps, 0, 12)
 {
     struct legacy m = {.offset = 40,
                        .n = 5,
@@ -62,9 +63,8 @@ START_TEST(test_foreign__old_messages_keep_offsets_and_timestamps)
     buffer_free(&in);
     buffer_free(&out);
 }
-END_TEST
 
-START_TEST(test_foreign__a_cut_batch_stays_in_its_transaction)
+TEST(test_foreign__a_cut_batch_stays_in_its_transaction)
 {
     struct buffer in = {0}, out = {0};
     struct batch_header h;
@@ -84,10 +84,9 @@ START_TEST(test_foreign__a_cut_batch_stays_in_its_transaction)
     buffer_free(&in);
     buffer_free(&out);
 }
-END_TEST
 
 /* Compaction and share groups rely on the offsets of the records they read. */
-START_TEST(test_foreign__readers_reject_offsets_out_of_order)
+TEST(test_foreign__readers_reject_offsets_out_of_order, 0, 3)
 {
     /* Encoded offset deltas: -1, a duplicate, and a delta that is too large. */
     static const uint8_t zigzag[] = {1, 2, 4};
@@ -103,23 +102,4 @@ START_TEST(test_foreign__readers_reject_offsets_out_of_order)
     ck_assert_int_eq(r.status, ERR_INVALID);
     batch_records_close(&r);
     buffer_free(&in);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("foreign_batch");
-    TCase *tc = tcase_create("foreign_batch");
-    tcase_set_timeout(tc, 300);
-    tcase_add_loop_test(
-        tc, test_foreign__old_messages_keep_offsets_and_timestamps, 0, 12);
-    tcase_add_test(tc, test_foreign__a_cut_batch_stays_in_its_transaction);
-    tcase_add_loop_test(tc, test_foreign__readers_reject_offsets_out_of_order,
-                        0, 3);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

@@ -2,6 +2,7 @@
  * failed, so a later use of it shows under a sanitizer. */
 #include "partition/partition_impl.h"
 #include "tests/unit/support/partition_world.h"
+#include "tests/unit/support/runner/test.h"
 
 #define BATCHES 40
 #define BATCH_BYTES 100000
@@ -70,8 +71,10 @@ static enum kafka_error fetch_end(struct fetched *f, uint64_t within_ms)
     return error;
 }
 
+TEST_CASE("hung_reads", .timeout = 60);
+
 /* The fetches exceed the memory for reads, so some of them queue. */
-START_TEST(test_hung__fetches_fail_when_leadership_leaves)
+TEST(test_hung__fetches_fail_when_leadership_leaves)
 {
     struct fetched *all[BATCHES];
     begin();
@@ -89,9 +92,8 @@ START_TEST(test_hung__fetches_fail_when_leadership_leaves)
     ck_assert_uint_eq(fetch_read_bytes(&w.shard->fetch), 0);
     end();
 }
-END_TEST
 
-START_TEST(test_hung__a_prompt_read_survives_a_change_of_leader)
+TEST(test_hung__a_prompt_read_survives_a_change_of_leader)
 {
     begin();
     struct fetched *f = fetch_begin(0, 0);
@@ -99,10 +101,9 @@ START_TEST(test_hung__a_prompt_read_survives_a_change_of_leader)
     ck_assert_int_eq(fetch_end(f, 100), KAFKA_NONE);
     end();
 }
-END_TEST
 
 /* On a leader, and on a follower. */
-START_TEST(test_hung__fetches_fail_while_the_disk_stalls)
+TEST(test_hung__fetches_fail_while_the_disk_stalls, 0, 2)
 {
     enum kafka_error error =
         _i == 0 ? KAFKA_KAFKA_STORAGE_ERROR : KAFKA_NOT_LEADER_OR_FOLLOWER;
@@ -119,9 +120,8 @@ START_TEST(test_hung__fetches_fail_while_the_disk_stalls)
     ck_assert_int_eq(fetch_end(fetch_begin(0, 0), 100), KAFKA_NONE);
     end();
 }
-END_TEST
 
-START_TEST(test_hung__a_fetch_that_waits_for_a_read_ahead_fails)
+TEST(test_hung__a_fetch_that_waits_for_a_read_ahead_fails)
 {
     int64_t offset = 0;
     begin();
@@ -137,7 +137,6 @@ START_TEST(test_hung__a_fetch_that_waits_for_a_read_ahead_fails)
                      KAFKA_KAFKA_STORAGE_ERROR);
     end();
 }
-END_TEST
 
 static void marker_done(struct partition_end *req)
 {
@@ -155,7 +154,7 @@ static bool has_batches(void *fetched)
     return ((struct fetched *)fetched)->req.pins != NULL;
 }
 
-START_TEST(test_hung__the_search_for_aborted_transactions_fails)
+TEST(test_hung__the_search_for_aborted_transactions_fails)
 {
     struct partition_end abort = {
         .producer_id = 7, .control = {CONTROL_ABORT, 0}, .cb = marker_done};
@@ -172,9 +171,8 @@ START_TEST(test_hung__the_search_for_aborted_transactions_fails)
     ck_assert_int_eq(fetch_end(f, 3200), KAFKA_KAFKA_STORAGE_ERROR);
     end();
 }
-END_TEST
 
-START_TEST(test_hung__a_search_by_time_fails)
+TEST(test_hung__a_search_by_time_fails)
 {
     struct listed *l = malloc(sizeof *l);
     *l = (struct listed){.req = {.timestamp = 1010,
@@ -191,7 +189,6 @@ START_TEST(test_hung__a_search_by_time_fails)
     ck_assert_int_eq(list_offset(-1), BATCHES);
     end();
 }
-END_TEST
 
 static void timestamp_done(struct partition_timestamp *req)
 {
@@ -205,7 +202,7 @@ static void call_timestamp(struct env *env, void *arg)
     ck_assert(!partition_timestamp_at(w.p, arg));
 }
 
-START_TEST(test_hung__a_timestamp_stays_unknown)
+TEST(test_hung__a_timestamp_stays_unknown)
 {
     bool done = false;
     struct partition_timestamp *req = malloc(sizeof *req);
@@ -218,9 +215,8 @@ START_TEST(test_hung__a_timestamp_stays_unknown)
     free(req);
     end();
 }
-END_TEST
 
-START_TEST(test_hung__a_retry_succeeds_on_a_disk_that_is_only_slow)
+TEST(test_hung__a_retry_succeeds_on_a_disk_that_is_only_slow)
 {
     begin();
     stall_for(5);
@@ -237,10 +233,19 @@ START_TEST(test_hung__a_retry_succeeds_on_a_disk_that_is_only_slow)
                      KAFKA_KAFKA_STORAGE_ERROR);
     end();
 }
-END_TEST
+
+TEST(test_hung__a_pause_of_the_process_is_no_stall)
+{
+    begin();
+    stall_for(11);
+    struct fetched *f = fetch_begin(0, 0);
+    sim_node_pause(w.node, sim_now_ns(w.sim) + 10 * SIM_S);
+    ck_assert_int_eq(fetch_end(f, 12000), KAFKA_NONE);
+    end();
+}
 
 /* With and without prompt reads between the two. */
-START_TEST(test_hung__a_second_hang_is_found_promptly)
+TEST(test_hung__a_second_hang_is_found_promptly, 0, 2)
 {
     begin();
     stall_for(15);
@@ -255,10 +260,9 @@ START_TEST(test_hung__a_second_hang_is_found_promptly)
                      KAFKA_KAFKA_STORAGE_ERROR);
     end();
 }
-END_TEST
 
 /* The read that hangs is a fetch's, or that of a search by time. */
-START_TEST(test_hung__one_read_does_not_stop_other_segments)
+TEST(test_hung__one_read_does_not_stop_other_segments, 0, 2)
 {
     world_begin(1);
     w.config.segment_bytes = MB;
@@ -293,41 +297,4 @@ START_TEST(test_hung__one_read_does_not_stop_other_segments)
     ck_assert_uint_eq(w.p->disk_reads.n_overdue, 1);
     sim_disk_delay(w.node, false, 0, 0);
     end();
-}
-END_TEST
-
-START_TEST(test_hung__a_pause_of_the_process_is_no_stall)
-{
-    begin();
-    stall_for(11);
-    struct fetched *f = fetch_begin(0, 0);
-    sim_node_pause(w.node, sim_now_ns(w.sim) + 10 * SIM_S);
-    ck_assert_int_eq(fetch_end(f, 12000), KAFKA_NONE);
-    end();
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("hung_reads");
-    TCase *c = tcase_create("hung_reads");
-    tcase_set_timeout(c, 60);
-    tcase_add_test(c, test_hung__fetches_fail_when_leadership_leaves);
-    tcase_add_test(c, test_hung__a_prompt_read_survives_a_change_of_leader);
-    tcase_add_loop_test(c, test_hung__fetches_fail_while_the_disk_stalls, 0, 2);
-    tcase_add_test(c, test_hung__a_fetch_that_waits_for_a_read_ahead_fails);
-    tcase_add_test(c, test_hung__the_search_for_aborted_transactions_fails);
-    tcase_add_test(c, test_hung__a_search_by_time_fails);
-    tcase_add_test(c, test_hung__a_timestamp_stays_unknown);
-    tcase_add_test(c, test_hung__a_retry_succeeds_on_a_disk_that_is_only_slow);
-    tcase_add_test(c, test_hung__a_pause_of_the_process_is_no_stall);
-    tcase_add_loop_test(c, test_hung__a_second_hang_is_found_promptly, 0, 2);
-    tcase_add_loop_test(c, test_hung__one_read_does_not_stop_other_segments, 0,
-                        2);
-    suite_add_tcase(suite, c);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

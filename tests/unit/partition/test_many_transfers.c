@@ -1,6 +1,5 @@
 /* What it costs to copy many small replicas, on whole brokers: fsyncs,
  * simulated time, descriptors and log lines, for N and 10 N partitions. */
-#include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,6 +10,7 @@
 #include "metadata/placement/drain.h"
 #include "partition/record/batch.h"
 #include "raft/group/group_impl.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/unit_broker.h"
 
 #define BROKERS_MAX 4
@@ -217,8 +217,11 @@ static void expect_records(int at, int64_t n)
     }
 }
 
+TEST_CASE("many_transfers", .timeout = 600);
+
 /* ---- the cases ----------------------------------------------------------- */
-START_TEST(test_many_transfers__a_return_costs_no_fsync_per_partition)
+
+TEST(test_many_transfers__a_return_costs_no_fsync_per_partition, 0, 2)
 {
     int n = sizes[_i];
     begin(n);
@@ -232,7 +235,6 @@ START_TEST(test_many_transfers__a_return_costs_no_fsync_per_partition)
     expect_records(TARGET, 2);
     sim_free(sim);
 }
-END_TEST
 
 /* The count includes the WAL's writes, and one fsync for each directory,
  * because the simulated disk cannot create several at once. */
@@ -242,7 +244,7 @@ static void expect_fast_moves(struct cost cost, int n)
     ck_assert_int_lt(cost.ms, 3000 + 5 * n);
 }
 
-START_TEST(test_many_transfers__a_replaced_disk_fills_at_once)
+TEST(test_many_transfers__a_replaced_disk_fills_at_once, 0, 2)
 {
     int n = sizes[_i];
     begin(n);
@@ -254,40 +256,9 @@ START_TEST(test_many_transfers__a_replaced_disk_fills_at_once)
     expect_records(TARGET, 1);
     sim_free(sim);
 }
-END_TEST
-
-/* Keeps the copy rate as low as busy producers would, and uses it as another
- * shard with a large replica would. */
-static bool has_copied_beside_a_large_replica(void *n)
-{
-    static uint64_t ticket;
-    const struct broker *b = units[TARGET].broker;
-    uint64_t now = env_now_ms(b->env);
-    rate_limit_set(b->move_limits.all, now, 4 << 20);
-    if (rate_limit_is_paid(b->move_limits.all, now, ticket)) {
-        ticket = rate_limit_charge(b->move_limits.all, now, CATCHUP_RANGE_MAX);
-    }
-    return has_copied(n);
-}
-
-START_TEST(test_many_transfers__small_ones_get_their_share_of_the_rate)
-{
-    int n = 300;
-    begin(n);
-    kill_target();
-    sim_disk_wipe(units[TARGET].node);
-    sim_node_restart(units[TARGET].node);
-    sim_on_log(sim, on_log, units[TARGET].node);
-    await_ready(TARGET);
-    ck_assert(sim_run_while_not(sim, has_copied_beside_a_large_replica, &n,
-                                10 * SIM_S));
-    expect_records(TARGET, 1);
-    sim_free(sim);
-}
-END_TEST
 
 /* The automatic balance gives it a quarter of all replicas. */
-START_TEST(test_many_transfers__an_added_broker_fills_at_once)
+TEST(test_many_transfers__an_added_broker_fills_at_once, 0, 2)
 {
     int n = sizes[_i] * 3 / 4;
     begin(sizes[_i]);
@@ -295,7 +266,6 @@ START_TEST(test_many_transfers__an_added_broker_fills_at_once)
     expect_fast_moves(copy_to(3, n), n);
     sim_free(sim);
 }
-END_TEST
 
 static void on_drained(struct metadata_call *call)
 {
@@ -315,7 +285,7 @@ static void request_drain(struct env *env, void *arg)
                            20000, &call);
 }
 
-START_TEST(test_many_transfers__a_drained_broker_empties_at_once)
+TEST(test_many_transfers__a_drained_broker_empties_at_once, 0, 2)
 {
     int n = sizes[_i];
     begin(n);
@@ -327,27 +297,32 @@ START_TEST(test_many_transfers__a_drained_broker_empties_at_once)
     expect_records(3, 1);
     sim_free(sim);
 }
-END_TEST
 
-int main(void)
+/* Keeps the copy rate as low as busy producers would, and uses it as another
+ * shard with a large replica would. */
+static bool has_copied_beside_a_large_replica(void *n)
 {
-    Suite *suite = suite_create("many_transfers");
-    TCase *tc = tcase_create("many_transfers");
-    tcase_set_timeout(tc, 600);
-    tcase_add_loop_test(
-        tc, test_many_transfers__a_return_costs_no_fsync_per_partition, 0, 2);
-    tcase_add_loop_test(tc, test_many_transfers__a_replaced_disk_fills_at_once,
-                        0, 2);
-    tcase_add_loop_test(tc, test_many_transfers__an_added_broker_fills_at_once,
-                        0, 2);
-    tcase_add_loop_test(
-        tc, test_many_transfers__a_drained_broker_empties_at_once, 0, 2);
-    tcase_add_test(tc,
-                   test_many_transfers__small_ones_get_their_share_of_the_rate);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
+    static uint64_t ticket;
+    const struct broker *b = units[TARGET].broker;
+    uint64_t now = env_now_ms(b->env);
+    rate_limit_set(b->move_limits.all, now, 4 << 20);
+    if (rate_limit_is_paid(b->move_limits.all, now, ticket)) {
+        ticket = rate_limit_charge(b->move_limits.all, now, CATCHUP_RANGE_MAX);
+    }
+    return has_copied(n);
+}
+
+TEST(test_many_transfers__small_ones_get_their_share_of_the_rate)
+{
+    int n = 300;
+    begin(n);
+    kill_target();
+    sim_disk_wipe(units[TARGET].node);
+    sim_node_restart(units[TARGET].node);
+    sim_on_log(sim, on_log, units[TARGET].node);
+    await_ready(TARGET);
+    ck_assert(sim_run_while_not(sim, has_copied_beside_a_large_replica, &n,
+                                10 * SIM_S));
+    expect_records(TARGET, 1);
+    sim_free(sim);
 }

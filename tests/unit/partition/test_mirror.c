@@ -7,6 +7,7 @@
 #include "partition/limits.h"
 #include "partition/share/share_window.h"
 #include "tests/unit/support/foreign_records.h"
+#include "tests/unit/support/runner/test.h"
 
 static struct buffer source; /* the records of the next copy */
 static unsigned level;
@@ -195,8 +196,11 @@ static void check_epoch_end(int32_t epoch, int32_t found, int64_t end)
     ck_assert_int_eq(got_end.v, end);
 }
 
+TEST_CASE("mirror", .timeout = 300, .setup = setup, .teardown = teardown);
+
 /* ---- copying ------------------------------------------------------------- */
-START_TEST(test_mirror__keeps_offsets_and_bytes_across_gaps)
+
+TEST(test_mirror__keeps_offsets_and_bytes_across_gaps)
 {
     const int64_t far = (int64_t)5 << 31;
     ADD(.offset = 10, .n = 2, .span = 7, .epoch = 3, .codec = CODEC_ZSTD);
@@ -214,9 +218,8 @@ START_TEST(test_mirror__keeps_offsets_and_bytes_across_gaps)
         restart_all();
     }
 }
-END_TEST
 
-START_TEST(test_mirror__skips_repeats_and_rejects_stale_responses)
+TEST(test_mirror__skips_repeats_and_rejects_stale_responses)
 {
     for (int round = 0; round < 2; round++) {
         ADD(.n = 3);
@@ -227,9 +230,8 @@ START_TEST(test_mirror__skips_repeats_and_rejects_stale_responses)
     ck_assert_int_eq(position().end.v, 5);
     ck_assert_int_eq(position().last_epoch, -1);
 }
-END_TEST
 
-START_TEST(test_mirror__bad_batches_are_errors)
+TEST(test_mirror__bad_batches_are_errors)
 {
     ADD(.n = 3, .epoch = 5);
     ADD(.offset = 3, .n = 1, .epoch = 5);
@@ -251,9 +253,8 @@ START_TEST(test_mirror__bad_batches_are_errors)
     ck_assert_int_eq(position().end.v, 3);
     ck_assert_int_eq(partition_log_start(leader()->p).v, 0);
 }
-END_TEST
 
-START_TEST(test_mirror__replaces_control_batches_that_are_no_markers)
+TEST(test_mirror__replaces_control_batches_that_are_no_markers)
 {
     const int16_t control = BATCH_CONTROL | BATCH_TRANSACTIONAL;
     ADD(.span = 1, .producer = 9, .attributes = control);
@@ -266,9 +267,8 @@ START_TEST(test_mirror__replaces_control_batches_that_are_no_markers)
     ck_assert_int_eq(stored_at(0).header.attributes, 0);
     ck_assert_int_eq(stored_at(1).header.record_count, 0);
 }
-END_TEST
 
-START_TEST(test_mirror__converts_old_formats_among_new_ones)
+TEST(test_mirror__converts_old_formats_among_new_ones)
 {
     legacy_add(&source, (struct legacy){.offset = 0, .n = 1});
     legacy_add(
@@ -280,9 +280,8 @@ START_TEST(test_mirror__converts_old_formats_among_new_ones)
     ck_assert_int_eq(stored_at(4).header.record_count, 3);
     ck_assert_int_eq(position().end.v, 21);
 }
-END_TEST
 
-START_TEST(test_mirror__follows_the_log_start_and_not_retention)
+TEST(test_mirror__follows_the_log_start_and_not_retention)
 {
     config.retention_ms = 1;
     configure_all();
@@ -302,67 +301,8 @@ START_TEST(test_mirror__follows_the_log_start_and_not_retention)
     ck_assert_int_eq(partition_last_stable(leader()->p).v, 203);
     ck_assert_int_eq(stored_at(200).header.record_count, 3);
 }
-END_TEST
 
-static void call_store_health(struct env *env, void *health)
-{
-    (void)env;
-    partition_store_mirror_health(leader()->p, health);
-}
-
-START_TEST(test_mirror__health_waits_for_its_level_and_reaches_all_replicas)
-{
-    struct mirror_health health = {
-        .fault = MIRROR_FAULT_MARKERS, .version = 7, .lacks_start = true};
-    sim_run_for(sim, SIM_S);
-    sim_node_call(leader()->sim_node, 0, call_store_health, &health);
-    ck_assert(!leader()->p->mirror.appended.has_health);
-    level = LEVEL_RECOVERY;
-    configure_all();
-    sim_node_call(leader()->sim_node, 0, call_store_health, &health);
-    end_mirror();
-    restart_all();
-    for (int i = 0; i < N; i++) {
-        health = partition_mirror_health(nodes[i].p);
-        ck_assert(health.fault == MIRROR_FAULT_MARKERS && health.version == 7 &&
-                  health.lacks_start);
-    }
-    set_goal(MIRROR_GOAL_COPY);
-    sim_run_for(sim, SIM_S);
-    ck_assert_int_eq(partition_mirror_health(leader()->p).fault,
-                     MIRROR_FAULT_NONE);
-}
-END_TEST
-
-START_TEST(test_mirror__stops_at_a_gap_in_any_format)
-{
-    legacy_add(&source, (struct legacy){.offset = 0, .n = 1});
-    ck_assert_int_eq(COPY(.gaps = COPY_GAPS_NONE), COPY_OK);
-    legacy_add(&source, (struct legacy){.offset = 2, .n = 1});
-    ck_assert_int_eq(COPY(.from = {1}, .gaps = COPY_GAPS_NONE), COPY_GAP);
-    ADD(.offset = 2, .n = 1, .producer = 9, .attributes = BATCH_TRANSACTIONAL);
-    ck_assert_int_eq(COPY(.from = {1}, .gaps = COPY_GAPS_STABLE), COPY_OK);
-    ADD(.offset = 4, .n = 1);
-    ck_assert_int_eq(COPY(.from = {3}, .gaps = COPY_GAPS_STABLE),
-                     COPY_GAP_IN_TRANSACTION);
-    ck_assert_int_eq(position().end.v, 3);
-    /* The transaction stays open when all of its records are deleted. */
-    ck_assert_int_eq(COPY(.from = {3}, .log_start = {3}), COPY_OK);
-    ADD(.offset = 4, .n = 1);
-    ck_assert_int_eq(COPY(.from = {3}, .gaps = COPY_GAPS_STABLE),
-                     COPY_GAP_IN_TRANSACTION);
-}
-END_TEST
-
-START_TEST(test_mirror__counts_what_an_empty_mirror_missed)
-{
-    ck_assert_int_eq(copy_next(), COPY_OK);
-    ck_assert_int_eq(COPY(.log_start = {30}), COPY_OK);
-    ck_assert_int_eq(position().skipped, 30);
-}
-END_TEST
-
-START_TEST(test_mirror__producers_without_sequences_survive_a_restart)
+TEST(test_mirror__producers_without_sequences_survive_a_restart)
 {
     ADD(.n = 1, .producer = 9, .sequence = -1);
     /* This batch rolls the segment, which writes a producer snapshot. */
@@ -374,7 +314,6 @@ START_TEST(test_mirror__producers_without_sequences_survive_a_restart)
         ck_assert(producers_known(nodes[i].p->producers, 9));
     }
 }
-END_TEST
 
 static void call_add_producers(struct env *env, void *arg)
 {
@@ -386,7 +325,7 @@ static void call_add_producers(struct env *env, void *arg)
     }
 }
 
-START_TEST(test_mirror__producers_are_bounded)
+TEST(test_mirror__producers_are_bounded, 0, 2)
 {
     int16_t attributes = _i == 0 ? 0 : BATCH_TRANSACTIONAL;
     ck_assert_int_eq(copy_next(), COPY_OK);
@@ -395,9 +334,8 @@ START_TEST(test_mirror__producers_are_bounded)
     ck_assert_int_eq(copy_next(), _i == 0 ? COPY_OK : COPY_INVALID);
     ck_assert_uint_le(producers_count(leader()->p->producers), LIMIT_PRODUCERS);
 }
-END_TEST
 
-START_TEST(test_mirror__has_the_epochs_of_its_source_and_a_higher_term)
+TEST(test_mirror__has_the_epochs_of_its_source_and_a_higher_term)
 {
     ADD(.n = 2, .epoch = 0);
     ADD(.offset = 5, .n = 2, .epoch = 7000);
@@ -417,7 +355,6 @@ START_TEST(test_mirror__has_the_epochs_of_its_source_and_a_higher_term)
     check_epoch_end(7001, 7000, 8);
     check_epoch_end(term, term, 9);
 }
-END_TEST
 
 /* ---- beginning and ending ------------------------------------------------ */
 static void on_deleted(struct partition_delete_records *req)
@@ -443,7 +380,7 @@ static void call_delete_and_mark(struct env *env, void *arg)
     partition_end_transaction(leader()->p, &marker);
 }
 
-START_TEST(test_mirror__rejects_clients_also_before_it_begins)
+TEST(test_mirror__rejects_clients_also_before_it_begins)
 {
     int rejected = 0;
     ck_assert_int_eq(position().phase, MIRROR_PHASE_NONE);
@@ -457,9 +394,8 @@ START_TEST(test_mirror__rejects_clients_also_before_it_begins)
     set_goal(MIRROR_GOAL_END);
     ck_assert_int_eq(produce_first(), -KAFKA_NOT_LEADER_OR_FOLLOWER);
 }
-END_TEST
 
-START_TEST(test_mirror__end_aborts_open_transactions)
+TEST(test_mirror__end_aborts_open_transactions)
 {
     for (int i = 0; i < 300; i++) {
         ADD(.offset = i, .n = 1, .epoch = 4, .producer = 1 + i,
@@ -483,11 +419,10 @@ START_TEST(test_mirror__end_aborts_open_transactions)
     ck_assert_int_eq(stored_at(1).n_aborted, 1);
     ck_assert_int_eq(copy_next(), COPY_NOT_MIRROR);
 }
-END_TEST
 
 /* After mirroring ends, a batch with a mirrored producer id and sequence is a
  * duplicate only if that id was kept (_i = 2). */
-START_TEST(test_mirror__colliding_producer_id_loses_nothing_redpanda_31659)
+TEST(test_mirror__colliding_producer_id_loses_nothing_redpanda_31659, 0, 3)
 {
     const struct producer_ids forget[] = {
         PRODUCER_IDS_ALL, {78, 1000, 2000}, {77, 1000, 2000}};
@@ -498,9 +433,8 @@ START_TEST(test_mirror__colliding_producer_id_loses_nothing_redpanda_31659)
     restart_all();
     ck_assert_int_eq(produce_first(), _i == 2 ? 0 : 1);
 }
-END_TEST
 
-START_TEST(test_mirror__only_newer_metadata_begins_it_again)
+TEST(test_mirror__only_newer_metadata_begins_it_again)
 {
     struct mirror_config stale = config.mirror;
     end_mirror();
@@ -516,20 +450,6 @@ START_TEST(test_mirror__only_newer_metadata_begins_it_again)
     ck_assert_int_eq(copy_next(), COPY_OK);
     check_epoch_end(epoch + 1, epoch + 1, 2);
 }
-END_TEST
-
-START_TEST(test_mirror__failback_does_not_validate_deleted_records)
-{
-    ADD(.n = 2, .epoch = 3);
-    ck_assert_int_eq(copy_next(), COPY_OK);
-    ck_assert_int_eq(COPY(.log_start = {30}), COPY_OK);
-    end_mirror();
-    set_goal(MIRROR_GOAL_COPY);
-    sim_run_for(sim, SIM_S);
-    ck_assert_int_eq(position().phase, MIRROR_PHASE_COPYING);
-    ck_assert_int_eq(position().last_epoch, -1);
-}
-END_TEST
 
 static void check_all_copying(int64_t end, int32_t epoch)
 {
@@ -543,7 +463,7 @@ static void check_all_copying(int64_t end, int32_t epoch)
     }
 }
 
-START_TEST(test_mirror__truncation_undoes_the_fork)
+TEST(test_mirror__truncation_undoes_the_fork)
 {
     ck_assert_int_eq(copy_next(), COPY_OK);
     sim_run_for(sim, 10 * SIM_S);
@@ -563,9 +483,8 @@ START_TEST(test_mirror__truncation_undoes_the_fork)
     sim_node_restart(nodes[0].sim_node);
     check_all_copying(2, 6);
 }
-END_TEST
 
-START_TEST(test_mirror__state_transfer_carries_it)
+TEST(test_mirror__state_transfer_carries_it)
 {
     crash(&nodes[2], SIM_DROP_ALL);
     sim_run_for(sim, SIM_S);
@@ -578,9 +497,8 @@ START_TEST(test_mirror__state_transfer_carries_it)
     sim_node_restart(nodes[2].sim_node);
     check_all_copying(100, 9);
 }
-END_TEST
 
-START_TEST(test_mirror__compaction_keeps_markers_for_delete_retention)
+TEST(test_mirror__compaction_keeps_markers_for_delete_retention)
 {
     config.cleanup_compact = config.keeps_markers = true;
     config.delete_retention_ms = 100000;
@@ -599,7 +517,73 @@ START_TEST(test_mirror__compaction_keeps_markers_for_delete_retention)
     sim_run_for(sim, 60 * SIM_S);
     ck_assert_int_eq(stored_at(1).header.base_offset.v, 5);
 }
-END_TEST
+
+TEST(test_mirror__counts_what_an_empty_mirror_missed)
+{
+    ck_assert_int_eq(copy_next(), COPY_OK);
+    ck_assert_int_eq(COPY(.log_start = {30}), COPY_OK);
+    ck_assert_int_eq(position().skipped, 30);
+}
+
+TEST(test_mirror__failback_does_not_validate_deleted_records)
+{
+    ADD(.n = 2, .epoch = 3);
+    ck_assert_int_eq(copy_next(), COPY_OK);
+    ck_assert_int_eq(COPY(.log_start = {30}), COPY_OK);
+    end_mirror();
+    set_goal(MIRROR_GOAL_COPY);
+    sim_run_for(sim, SIM_S);
+    ck_assert_int_eq(position().phase, MIRROR_PHASE_COPYING);
+    ck_assert_int_eq(position().last_epoch, -1);
+}
+
+TEST(test_mirror__stops_at_a_gap_in_any_format)
+{
+    legacy_add(&source, (struct legacy){.offset = 0, .n = 1});
+    ck_assert_int_eq(COPY(.gaps = COPY_GAPS_NONE), COPY_OK);
+    legacy_add(&source, (struct legacy){.offset = 2, .n = 1});
+    ck_assert_int_eq(COPY(.from = {1}, .gaps = COPY_GAPS_NONE), COPY_GAP);
+    ADD(.offset = 2, .n = 1, .producer = 9, .attributes = BATCH_TRANSACTIONAL);
+    ck_assert_int_eq(COPY(.from = {1}, .gaps = COPY_GAPS_STABLE), COPY_OK);
+    ADD(.offset = 4, .n = 1);
+    ck_assert_int_eq(COPY(.from = {3}, .gaps = COPY_GAPS_STABLE),
+                     COPY_GAP_IN_TRANSACTION);
+    ck_assert_int_eq(position().end.v, 3);
+    /* The transaction stays open when all of its records are deleted. */
+    ck_assert_int_eq(COPY(.from = {3}, .log_start = {3}), COPY_OK);
+    ADD(.offset = 4, .n = 1);
+    ck_assert_int_eq(COPY(.from = {3}, .gaps = COPY_GAPS_STABLE),
+                     COPY_GAP_IN_TRANSACTION);
+}
+
+static void call_store_health(struct env *env, void *health)
+{
+    (void)env;
+    partition_store_mirror_health(leader()->p, health);
+}
+
+TEST(test_mirror__health_waits_for_its_level_and_reaches_all_replicas)
+{
+    struct mirror_health health = {
+        .fault = MIRROR_FAULT_MARKERS, .version = 7, .lacks_start = true};
+    sim_run_for(sim, SIM_S);
+    sim_node_call(leader()->sim_node, 0, call_store_health, &health);
+    ck_assert(!leader()->p->mirror.appended.has_health);
+    level = LEVEL_RECOVERY;
+    configure_all();
+    sim_node_call(leader()->sim_node, 0, call_store_health, &health);
+    end_mirror();
+    restart_all();
+    for (int i = 0; i < N; i++) {
+        health = partition_mirror_health(nodes[i].p);
+        ck_assert(health.fault == MIRROR_FAULT_MARKERS && health.version == 7 &&
+                  health.lacks_start);
+    }
+    set_goal(MIRROR_GOAL_COPY);
+    sim_run_for(sim, SIM_S);
+    ck_assert_int_eq(partition_mirror_health(leader()->p).fault,
+                     MIRROR_FAULT_NONE);
+}
 
 static void call_read_keys(struct env *env, void *window)
 {
@@ -615,7 +599,7 @@ static void call_drop_window(struct env *env, void *window)
     share_window_drop(window);
 }
 
-START_TEST(test_mirror__undecodable_records_have_unknown_keys)
+TEST(test_mirror__undecodable_records_have_unknown_keys)
 {
     struct share_window *w;
     ADD(.offset = 0, .n = 3, .attributes = CODEC_LZ4); /* not compressed */
@@ -627,47 +611,4 @@ START_TEST(test_mirror__undecodable_records_have_unknown_keys)
     ck_assert(k[0].offset == 1 && k[0].hash == KEY_UNKNOWN);
     ck_assert(k[1].offset == 2 && k[1].hash == KEY_UNKNOWN);
     sim_node_call(leader()->sim_node, 0, call_drop_window, &w);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("mirror");
-    TCase *tc = tcase_create("mirror");
-    tcase_set_timeout(tc, 300);
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_test(tc, test_mirror__keeps_offsets_and_bytes_across_gaps);
-    tcase_add_test(tc, test_mirror__skips_repeats_and_rejects_stale_responses);
-    tcase_add_test(tc, test_mirror__bad_batches_are_errors);
-    tcase_add_test(tc,
-                   test_mirror__replaces_control_batches_that_are_no_markers);
-    tcase_add_test(tc, test_mirror__converts_old_formats_among_new_ones);
-    tcase_add_test(tc, test_mirror__follows_the_log_start_and_not_retention);
-    tcase_add_test(tc,
-                   test_mirror__producers_without_sequences_survive_a_restart);
-    tcase_add_loop_test(tc, test_mirror__producers_are_bounded, 0, 2);
-    tcase_add_test(tc,
-                   test_mirror__has_the_epochs_of_its_source_and_a_higher_term);
-    tcase_add_test(tc, test_mirror__rejects_clients_also_before_it_begins);
-    tcase_add_test(tc, test_mirror__end_aborts_open_transactions);
-    tcase_add_loop_test(
-        tc, test_mirror__colliding_producer_id_loses_nothing_redpanda_31659, 0,
-        3);
-    tcase_add_test(tc, test_mirror__only_newer_metadata_begins_it_again);
-    tcase_add_test(tc, test_mirror__truncation_undoes_the_fork);
-    tcase_add_test(tc, test_mirror__state_transfer_carries_it);
-    tcase_add_test(tc,
-                   test_mirror__compaction_keeps_markers_for_delete_retention);
-    tcase_add_test(tc, test_mirror__counts_what_an_empty_mirror_missed);
-    tcase_add_test(tc, test_mirror__failback_does_not_validate_deleted_records);
-    tcase_add_test(tc, test_mirror__stops_at_a_gap_in_any_format);
-    tcase_add_test(
-        tc, test_mirror__health_waits_for_its_level_and_reaches_all_replicas);
-    tcase_add_test(tc, test_mirror__undecodable_records_have_unknown_keys);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

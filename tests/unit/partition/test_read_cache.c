@@ -3,6 +3,7 @@
 #include "raft/group/group_impl.h"
 #include "raft/log/wal_internal.h"
 #include "tests/unit/support/cluster_world.h"
+#include "tests/unit/support/runner/test.h"
 
 #define MB 1000000
 /* With 20,000-byte values this is 12 MB, of which the log buffer keeps 4. */
@@ -75,8 +76,11 @@ static void restart(struct node *n, enum sim_crash how)
     ck_assert(sim_run_while_not(sim, is_open, n, 10 * SIM_S));
 }
 
+TEST_CASE("read_cache", .timeout = 300);
+
 /* ---- what is cached ------------------------------------------------------ */
-START_TEST(test_cache__has_what_the_leader_wrote)
+
+TEST(test_cache__has_what_the_leader_wrote, 0, 2)
 {
     begin(1, _i == 0 ? 0 : 8192);
     write_backlog();
@@ -84,9 +88,8 @@ START_TEST(test_cache__has_what_the_leader_wrote)
     ck_assert_uint_gt(stats_of(leader()).cached_bytes, 7 * MB);
     end();
 }
-END_TEST
 
-START_TEST(test_cache__on_a_busy_device_waits_for_a_lagging_consumer)
+TEST(test_cache__on_a_busy_device_waits_for_a_lagging_consumer)
 {
     begin(1, 8192);
     struct wal *wal = leader()->host->wal;
@@ -101,9 +104,8 @@ START_TEST(test_cache__on_a_busy_device_waits_for_a_lagging_consumer)
     ck_assert_uint_lt(device_bytes(leader(), offset), MB);
     end();
 }
-END_TEST
 
-START_TEST(test_cache__follows_the_consumers_to_a_follower)
+TEST(test_cache__follows_the_consumers_to_a_follower)
 {
     begin(2, 8192);
     write_backlog();
@@ -114,9 +116,8 @@ START_TEST(test_cache__follows_the_consumers_to_a_follower)
     ck_assert_uint_gt(device_bytes(follower(2), offset), 7 * MB);
     end();
 }
-END_TEST
 
-START_TEST(test_cache__a_replay_fills_it_within_the_budget)
+TEST(test_cache__a_replay_fills_it_within_the_budget)
 {
     begin(3, 8192);
     write_backlog();
@@ -128,9 +129,8 @@ START_TEST(test_cache__a_replay_fills_it_within_the_budget)
     ck_assert_uint_lt(device_bytes(n, 0), MB / 10); /* the second filled it */
     end();
 }
-END_TEST
 
-START_TEST(test_cache__shards_share_the_budget)
+TEST(test_cache__shards_share_the_budget)
 {
     static struct replay_budget budget;
     begin(3, 8192);
@@ -144,10 +144,10 @@ START_TEST(test_cache__shards_share_the_budget)
     }
     end();
 }
-END_TEST
 
 /* ---- the cache and the device differ ------------------------------------- */
-START_TEST(test_cache__a_corrupt_page_is_dropped)
+
+TEST(test_cache__a_corrupt_page_is_dropped)
 {
     begin(4, 8192);
     write_backlog();
@@ -156,7 +156,6 @@ START_TEST(test_cache__a_corrupt_page_is_dropped)
     ck_assert_int_eq(storage_errors, 1);
     end();
 }
-END_TEST
 
 static void call_report_corruption(struct env *env, void *node)
 {
@@ -164,7 +163,7 @@ static void call_report_corruption(struct env *env, void *node)
     partition_tell_damage(((struct node *)node)->p, (kafka_offset){0});
 }
 
-START_TEST(test_cache__does_not_hide_a_corrupt_device)
+TEST(test_cache__does_not_hide_a_corrupt_device)
 {
     begin(5, 8192);
     write_backlog();
@@ -177,7 +176,6 @@ START_TEST(test_cache__does_not_hide_a_corrupt_device)
     end();
     ck_assert_int_eq(storage_errors, 0);
 }
-END_TEST
 
 static void note_fatal(void *arg, struct sim_node *node, const char *line)
 {
@@ -186,7 +184,7 @@ static void note_fatal(void *arg, struct sim_node *node, const char *line)
 
 /* A failed fsync ends the broker, but its pages stay in the cache. If the next
  * start took them for durable, the power loss would corrupt the replica. */
-START_TEST(test_cache__does_not_hide_a_failed_fsync)
+TEST(test_cache__does_not_hide_a_failed_fsync, 0, 32)
 {
     bool in_run = _i % 2 == 1; /* otherwise in a flush */
     begin(6, in_run ? 8192 : 1 << 30);
@@ -207,7 +205,6 @@ START_TEST(test_cache__does_not_hide_a_failed_fsync)
     end();
     ck_assert_int_eq(storage_errors, 0);
 }
-END_TEST
 
 /* ---- slow requests ------------------------------------------------------- */
 static void stall(struct node *n)
@@ -224,7 +221,7 @@ static void expect_only(const struct node *n, enum wait_cause expected)
     }
 }
 
-START_TEST(test_slow__names_the_cause)
+TEST(test_slow__names_the_cause, 0, 4)
 {
     static const enum wait_cause causes[] = {
         WAIT_WAL_WRITE, WAIT_REPLICATION, WAIT_SLOW_FOLLOWER, WAIT_DISK_READ};
@@ -244,29 +241,4 @@ START_TEST(test_slow__names_the_cause)
     write_backlog();
     expect_only(n, causes[_i]);
     end();
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("read_cache");
-    TCase *tc = tcase_create("read_cache");
-    (void)check_tables, (void)whole_batch;
-    tcase_set_timeout(tc, 300);
-    tcase_add_loop_test(tc, test_cache__has_what_the_leader_wrote, 0, 2);
-    tcase_add_test(tc,
-                   test_cache__on_a_busy_device_waits_for_a_lagging_consumer);
-    tcase_add_test(tc, test_cache__follows_the_consumers_to_a_follower);
-    tcase_add_test(tc, test_cache__a_replay_fills_it_within_the_budget);
-    tcase_add_test(tc, test_cache__shards_share_the_budget);
-    tcase_add_test(tc, test_cache__a_corrupt_page_is_dropped);
-    tcase_add_test(tc, test_cache__does_not_hide_a_corrupt_device);
-    tcase_add_loop_test(tc, test_cache__does_not_hide_a_failed_fsync, 0, 32);
-    tcase_add_loop_test(tc, test_slow__names_the_cause, 0, 4);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

@@ -4,6 +4,7 @@
 #include "jepsen/support/random.h"
 #include "raft/group/group_impl.h"
 #include "tests/unit/support/cluster_world.h"
+#include "tests/unit/support/runner/test.h"
 
 #define KEEP_S 60
 
@@ -114,8 +115,10 @@ static void call_track_space(struct env *env, void *arg)
     recycle_maintain(n->p);
 }
 
+TEST_CASE("recycle", .timeout = 300);
+
 /* The disk runs low at once, and would not without the spare. */
-START_TEST(test_recycle__spares_cause_no_purge)
+TEST(test_recycle__spares_cause_no_purge)
 {
     begin(1, 0);
     struct node *n = leader();
@@ -126,7 +129,6 @@ START_TEST(test_recycle__spares_cause_no_purge)
     ck_assert(disk_space_runs_low(space) && !disk_space_needs_purge(space));
     end();
 }
-END_TEST
 
 enum reason { AGE, RESTART, LOW_DISK, DELETED, TRIMMED, PURGED, N_REASONS };
 
@@ -153,7 +155,7 @@ static void call_cause(struct env *env, void *arg)
     }
 }
 
-START_TEST(test_recycle__old_bytes_are_given_up)
+TEST(test_recycle__old_bytes_are_given_up, 0, N_REASONS)
 {
     enum reason reason = (enum reason)_i;
     begin(1, 0);
@@ -168,7 +170,6 @@ START_TEST(test_recycle__old_bytes_are_given_up)
     ck_assert_uint_eq(files_of(n).excess, 0);
     end();
 }
-END_TEST
 
 static void call_cut(struct env *env, void *node)
 {
@@ -177,60 +178,16 @@ static void call_cut(struct env *env, void *node)
     recycle_maintain(((struct node *)node)->p);
 }
 
-static uint64_t used_blocks_end(const struct node *n, char path[LIMIT_PATH])
-{
-    const struct log_state *s = flush_state(&n->p->flush);
-    segment_path(path, n->p->dir, s->base.v, "log");
-    return (s->position + ENV_BLOCK_SIZE - 1) / ENV_BLOCK_SIZE * ENV_BLOCK_SIZE;
-}
-
-static void call_add_old_byte(struct env *env, void *node)
-{
-    char path[LIMIT_PATH], byte = 'x';
-    struct env_file *file;
-    uint64_t at = used_blocks_end(node, path);
-    ck_assert(env_file_open(env, path, ENV_FILE_WRITE, &file) == ERR_OK);
-    ck_assert(env_file_pwritev(file, &(struct iovec){&byte, 1}, 1, at, true) ==
-              ERR_OK);
-    env_file_close(file);
-}
-
-/* No flush follows on an idle partition. A restart finds even one old byte. */
-START_TEST(test_recycle__a_cut_is_durable)
-{
-    char path[LIMIT_PATH];
-    begin(1, 0);
-    struct node *n = leader();
-    sim_run_for(sim, (KEEP_S + 15) * SIM_S);
-    int64_t size = (int64_t)used_blocks_end(n, path);
-    ck_assert_int_eq(sim_disk_durable(n->sim_node, path, NULL), size);
-    sim_node_call(n->sim_node, 0, call_add_old_byte, n);
-    crash(n, SIM_DROP_ALL);
-    restart(n);
-    sim_run_for(sim, 15 * SIM_S);
-    ck_assert_int_eq(sim_disk_durable(n->sim_node, path, NULL), size);
-    end();
-}
-END_TEST
-
-START_TEST(test_recycle__a_flush_follows_a_slow_cut)
-{
-    begin(1, 0);
-    struct node *n = leader();
-    ck_assert(produce_until(producer.n + 1, 60));
-    sim_disk_stall(n->sim_node, sim_now_ns(sim) + SIM_S / 2);
-    sim_node_call(n->sim_node, 0, call_cut, n);
-    ck_assert(files_holders(&n->p->files, JOB_CUT) == 1);
-    sim_run_for(sim, SIM_S);
-    ck_assert_int_eq(flush_state(&n->p->flush)->next.v, producer.value);
-    end();
-}
-END_TEST
-
 /* ---- faults -------------------------------------------------------------- */
+static int seed_count(void)
+{
+    const char *seeds = getenv("RECYCLE_SEEDS");
+    return seeds != NULL ? (int)strtol(seeds, NULL, 10) : 12;
+}
+
 /* The cut comes while acknowledged batches are only in the segment, beyond its
  * flushed end. A long outage ends with a state transfer. */
-START_TEST(test_recycle__random_faults)
+TEST(test_recycle__random_faults, 0, seed_count())
 {
     static const enum sim_crash how[] = {SIM_KILL, SIM_DROP_ALL, SIM_RANDOM,
                                          SIM_TORN};
@@ -257,7 +214,54 @@ START_TEST(test_recycle__random_faults)
     }
     end();
 }
-END_TEST
+
+static uint64_t used_blocks_end(const struct node *n, char path[LIMIT_PATH])
+{
+    const struct log_state *s = flush_state(&n->p->flush);
+    segment_path(path, n->p->dir, s->base.v, "log");
+    return (s->position + ENV_BLOCK_SIZE - 1) / ENV_BLOCK_SIZE * ENV_BLOCK_SIZE;
+}
+
+static void call_add_old_byte(struct env *env, void *node)
+{
+    char path[LIMIT_PATH], byte = 'x';
+    struct env_file *file;
+    uint64_t at = used_blocks_end(node, path);
+    ck_assert(env_file_open(env, path, ENV_FILE_WRITE, &file) == ERR_OK);
+    ck_assert(env_file_pwritev(file, &(struct iovec){&byte, 1}, 1, at, true) ==
+              ERR_OK);
+    env_file_close(file);
+}
+
+/* No flush follows on an idle partition. A restart finds even one old byte. */
+TEST(test_recycle__a_cut_is_durable)
+{
+    char path[LIMIT_PATH];
+    begin(1, 0);
+    struct node *n = leader();
+    sim_run_for(sim, (KEEP_S + 15) * SIM_S);
+    int64_t size = (int64_t)used_blocks_end(n, path);
+    ck_assert_int_eq(sim_disk_durable(n->sim_node, path, NULL), size);
+    sim_node_call(n->sim_node, 0, call_add_old_byte, n);
+    crash(n, SIM_DROP_ALL);
+    restart(n);
+    sim_run_for(sim, 15 * SIM_S);
+    ck_assert_int_eq(sim_disk_durable(n->sim_node, path, NULL), size);
+    end();
+}
+
+TEST(test_recycle__a_flush_follows_a_slow_cut)
+{
+    begin(1, 0);
+    struct node *n = leader();
+    ck_assert(produce_until(producer.n + 1, 60));
+    sim_disk_stall(n->sim_node, sim_now_ns(sim) + SIM_S / 2);
+    sim_node_call(n->sim_node, 0, call_cut, n);
+    ck_assert(files_holders(&n->p->files, JOB_CUT) == 1);
+    sim_run_for(sim, SIM_S);
+    ck_assert_int_eq(flush_state(&n->p->flush)->next.v, producer.value);
+    end();
+}
 
 /* A worker that holds a view may read, repair or cut the segment's file. */
 static void call_view(struct env *env, void *view)
@@ -267,7 +271,7 @@ static void call_view(struct env *env, void *view)
     ck_assert(segment_view_open(view, true) == ERR_OK);
 }
 
-START_TEST(test_recycle__spares_a_file_in_use)
+TEST(test_recycle__spares_a_file_in_use)
 {
     struct segment_view view = {0};
     uint64_t slot = 0;
@@ -280,7 +284,6 @@ START_TEST(test_recycle__spares_a_file_in_use)
     ck_assert(segment_verify(&view, view.segment.bytes, &slot) == ERR_OK);
     end();
 }
-END_TEST
 
 static void check_offset(void *base, const struct dump_batch *batch)
 {
@@ -288,7 +291,7 @@ static void check_offset(void *base, const struct dump_batch *batch)
 }
 
 /* Without its index, only the offsets distinguish the old batches of a file. */
-START_TEST(test_recycle__a_lost_index_revives_nothing)
+TEST(test_recycle__a_lost_index_revives_nothing)
 {
     static const struct dump_ops ops = {.batch = check_offset};
     struct dump_summary sum;
@@ -302,28 +305,4 @@ START_TEST(test_recycle__a_lost_index_revives_nothing)
     crash(n, SIM_KEEP_ALL);
     sim_node_restart(n->sim_node);
     end();
-}
-END_TEST
-
-int main(void)
-{
-    const char *seeds = getenv("RECYCLE_SEEDS");
-    Suite *suite = suite_create("recycle");
-    TCase *tc = tcase_create("recycle");
-    (void)check_tables;
-    tcase_set_timeout(tc, 300);
-    tcase_add_test(tc, test_recycle__spares_cause_no_purge);
-    tcase_add_loop_test(tc, test_recycle__old_bytes_are_given_up, 0, N_REASONS);
-    tcase_add_loop_test(tc, test_recycle__random_faults, 0,
-                        seeds != NULL ? (int)strtol(seeds, NULL, 10) : 12);
-    tcase_add_test(tc, test_recycle__a_cut_is_durable);
-    tcase_add_test(tc, test_recycle__a_flush_follows_a_slow_cut);
-    tcase_add_test(tc, test_recycle__spares_a_file_in_use);
-    tcase_add_test(tc, test_recycle__a_lost_index_revives_nothing);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

@@ -1,6 +1,5 @@
 /* What happens to a file that a replica no longer needs, on a simulated disk.
  */
-#include <check.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -9,6 +8,7 @@
 #include "partition/storage/removal/removal.h"
 #include "partition/storage/segment.h"
 #include "tests/sim/sim_env.h"
+#include "tests/unit/support/runner/test.h"
 
 #define DIR "/data/partitions/orders-0.AAAAAAAAAAAAAAAAAAAAAQ.7"
 #define BASE "00000000000000000005"
@@ -97,7 +97,9 @@ static enum removal_action expected(enum removal_reason reason, unsigned facts)
     return REMOVAL_DELETE;
 }
 
-START_TEST(test_removal__decides_for_every_reason_and_state)
+TEST_CASE("removal", .setup = setup, .teardown = teardown);
+
+TEST(test_removal__decides_for_every_reason_and_state, 0, REMOVAL_REASONS)
 {
     for (unsigned facts = 0; facts <= REMOVAL_ALL_FACTS; facts++) {
         struct removal_cause cause = {.reason = (enum removal_reason)_i,
@@ -106,7 +108,6 @@ START_TEST(test_removal__decides_for_every_reason_and_state)
                       "reason %d, facts %u", _i, facts);
     }
 }
-END_TEST
 
 /* ---- the names, which other releases must understand --------------------- */
 static const struct outcome {
@@ -134,11 +135,11 @@ static void remove_segment(struct env *e, void *arg)
     ck_assert_str_eq(names(DIR), o->names);
 }
 
-START_TEST(test_removal__names_of_a_removed_segment)
+TEST(test_removal__names_of_a_removed_segment, 0,
+     sizeof outcomes / sizeof outcomes[0])
 {
     sim_node_call(node, 0, remove_segment, &_i);
 }
-END_TEST
 
 static void fail_to_remove(struct env *e, void *nth)
 {
@@ -153,11 +154,10 @@ static void fail_to_remove(struct env *e, void *nth)
                      *(int *)nth == 1 ? BASE ".log " : BASE ".side ");
 }
 
-START_TEST(test_removal__reports_either_file_that_stays)
+TEST(test_removal__reports_either_file_that_stays, 1, 3)
 {
     sim_node_call(node, 0, fail_to_remove, &_i);
 }
-END_TEST
 
 static void keep_twice(struct env *e, void *arg)
 {
@@ -174,11 +174,10 @@ static void keep_twice(struct env *e, void *arg)
     ck_assert_str_eq(names(DIR), "a.log.1.aside a.log.1.saved a.log.saved ");
 }
 
-START_TEST(test_removal__keeps_earlier_copies)
+TEST(test_removal__keeps_earlier_copies)
 {
     sim_node_call(node, 0, keep_twice, NULL);
 }
-END_TEST
 
 static void remove_directories(struct env *e, void *arg)
 {
@@ -197,11 +196,10 @@ static void remove_directories(struct env *e, void *arg)
     ck_assert_str_eq(names(DIR ".saved"), "a.log ");
 }
 
-START_TEST(test_removal__directories)
+TEST(test_removal__directories)
 {
     sim_node_call(node, 0, remove_directories, NULL);
 }
-END_TEST
 
 static void save_many_times(struct env *e, void *arg)
 {
@@ -223,11 +221,10 @@ static void save_many_times(struct env *e, void *arg)
     ck_assert_int_eq(n, 6);
 }
 
-START_TEST(test_removal__never_replaces_a_saved_file)
+TEST(test_removal__never_replaces_a_saved_file, 0, 3)
 {
     sim_node_call(node, 0, save_many_times, &_i);
 }
-END_TEST
 
 static void remove_with_saved_files(struct env *e, void *arg)
 {
@@ -244,11 +241,10 @@ static void remove_with_saved_files(struct env *e, void *arg)
     ck_assert_str_eq(names(DIR ".1.kept"), "a.log.00000abc.saved ");
 }
 
-START_TEST(test_removal__saved_files_outlive_their_directory)
+TEST(test_removal__saved_files_outlive_their_directory)
 {
     sim_node_call(node, 0, remove_with_saved_files, NULL);
 }
-END_TEST
 
 /* ---- finding kept files -------------------------------------------------- */
 static void add_kept(void *arg, const char *path, enum kept_reason reason,
@@ -307,11 +303,10 @@ static void find_all(struct env *e, void *arg)
         "duplicate 2 30 orders-0.AAAAAAAAAAAAAAAAAAAAAQ.7.saved\n");
 }
 
-START_TEST(test_kept__finds_every_kind_and_nothing_else)
+TEST(test_kept__finds_every_kind_and_nothing_else)
 {
     sim_node_call(node, 0, find_all, NULL);
 }
-END_TEST
 
 static void find_in_steps(struct env *e, void *arg)
 {
@@ -334,32 +329,7 @@ static void find_in_steps(struct env *e, void *arg)
     kept_scan_free(scan);
 }
 
-START_TEST(test_kept__a_step_is_bounded)
+TEST(test_kept__a_step_is_bounded)
 {
     sim_node_call(node, 0, find_in_steps, NULL);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("removal");
-    TCase *tc = tcase_create("removal");
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_loop_test(tc, test_removal__decides_for_every_reason_and_state, 0,
-                        REMOVAL_REASONS);
-    tcase_add_loop_test(tc, test_removal__names_of_a_removed_segment, 0,
-                        sizeof outcomes / sizeof outcomes[0]);
-    tcase_add_loop_test(tc, test_removal__reports_either_file_that_stays, 1, 3);
-    tcase_add_test(tc, test_removal__keeps_earlier_copies);
-    tcase_add_test(tc, test_removal__directories);
-    tcase_add_loop_test(tc, test_removal__never_replaces_a_saved_file, 0, 3);
-    tcase_add_test(tc, test_removal__saved_files_outlive_their_directory);
-    tcase_add_test(tc, test_kept__finds_every_kind_and_nothing_else);
-    tcase_add_test(tc, test_kept__a_step_is_bounded);
-    suite_add_tcase(s, tc);
-    SRunner *sr = srunner_create(s);
-    srunner_run_all(sr, CK_NORMAL);
-    int failed = srunner_ntests_failed(sr);
-    srunner_free(sr);
-    return failed == 0 ? 0 : 1;
 }

@@ -5,6 +5,7 @@
 #include "jepsen/support/random.h"
 #include "raft/recovery/catchup.h"
 #include "tests/unit/support/cluster_world.h"
+#include "tests/unit/support/runner/test.h"
 
 #define HELD_MAX 8
 
@@ -332,7 +333,9 @@ static bool has_view(const struct partition *p)
     return p->segments.views > 0;
 }
 
-START_TEST(test_removed_segments__every_reader)
+TEST_CASE("removed_segments", .timeout = 120);
+
+TEST(test_removed_segments__every_reader, 0, READERS *REMOVALS)
 {
     int reader = _i / REMOVALS, removal = _i % REMOVALS;
     /* A shard runs one compaction, and a flush leaves it its inputs. Only a
@@ -355,7 +358,28 @@ START_TEST(test_removed_segments__every_reader)
     ck_assert(answered);
     end();
 }
-END_TEST
+
+/* ---- the scrub and repairs ----------------------------------------------- */
+static bool scrub_pauses(void *arg)
+{
+    (void)arg;
+    const struct partition *p = victim->p;
+    return repair_is_running(&p->repair) && p->shard->scrub.limit != NULL;
+}
+
+/* Its open files would keep the segment's space for a quarter of an hour. */
+TEST(test_removed_segments__a_slow_scrub_ends, 0, TRANSFER)
+{
+    world_begin(1);
+    scrub = 1000;
+    begin(true, 3000000);
+    on_victim(start_scrub);
+    ck_assert(sim_run_while_not(sim, scrub_pauses, NULL, 20 * SIM_S));
+    removals[_i]();
+    await_removal();
+    ck_assert(sim_run_while_not(sim, scrub_has_ended, NULL, SIM_S));
+    end();
+}
 
 /* ---- a peer's read, in the steps of raft/recovery/catchup_serve.c -------- */
 static struct catchup_job request;
@@ -376,7 +400,7 @@ static void end_request(struct partition *p)
 }
 
 /* The peer would log ERR_CORRUPT as the reason why its transfer ended. */
-START_TEST(test_removed_segments__a_peer_reads)
+TEST(test_removed_segments__a_peer_reads, 0, TRANSFER)
 {
     world_begin(1);
     begin(true, 1000000);
@@ -388,30 +412,6 @@ START_TEST(test_removed_segments__a_peer_reads)
     sim_run_for(sim, 5 * SIM_S);
     end();
 }
-END_TEST
-
-/* ---- the scrub and repairs ----------------------------------------------- */
-static bool scrub_pauses(void *arg)
-{
-    (void)arg;
-    const struct partition *p = victim->p;
-    return repair_is_running(&p->repair) && p->shard->scrub.limit != NULL;
-}
-
-/* Its open files would keep the segment's space for a quarter of an hour. */
-START_TEST(test_removed_segments__a_slow_scrub_ends)
-{
-    world_begin(1);
-    scrub = 1000;
-    begin(true, 3000000);
-    on_victim(start_scrub);
-    ck_assert(sim_run_while_not(sim, scrub_pauses, NULL, 20 * SIM_S));
-    removals[_i]();
-    await_removal();
-    ck_assert(sim_run_while_not(sim, scrub_has_ended, NULL, SIM_S));
-    end();
-}
-END_TEST
 
 static void lose_file(struct partition *p)
 {
@@ -427,7 +427,7 @@ static bool is_recreating(const struct partition *p)
 }
 
 /* The file is really missing, and the trim comes just before its creation. */
-START_TEST(test_removed_segments__a_recreated_file_goes_too)
+TEST(test_removed_segments__a_recreated_file_goes_too)
 {
     world_begin(1);
     begin(true, 1000000);
@@ -442,7 +442,6 @@ START_TEST(test_removed_segments__a_recreated_file_goes_too)
     producer_end();
     sim_free(sim);
 }
-END_TEST
 
 /* A write that a power cut has torn is not a corrupt segment. */
 static void expect_no_corrupt_segment(void *arg, struct sim_node *node,
@@ -471,7 +470,7 @@ static void call_retain(struct env *env, void *arg)
 
 /* Nothing is held back here. Segments are tiny, expire within moments, and are
  * recycled; the scrub is always due, and waits for a busy disk. */
-START_TEST(test_removed_segments__power_cuts_beside_fast_retention)
+TEST(test_removed_segments__power_cuts_beside_fast_retention, 0, 8)
 {
     static const enum sim_crash cuts[] = {SIM_DROP_ALL, SIM_RANDOM, SIM_TORN};
     world_begin((uint64_t)_i);
@@ -508,27 +507,4 @@ START_TEST(test_removed_segments__power_cuts_beside_fast_retention)
     ck_assert_int_gt(partition_log_start(nodes[0].p).v, producer.value / 2);
     producer_end();
     sim_free(sim);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("removed_segments");
-    TCase *tc = tcase_create("removed_segments");
-    (void)check_tables, (void)check_replicas;
-    tcase_set_timeout(tc, 120);
-    tcase_add_loop_test(tc, test_removed_segments__every_reader, 0,
-                        READERS * REMOVALS);
-    tcase_add_loop_test(tc, test_removed_segments__a_slow_scrub_ends, 0,
-                        TRANSFER);
-    tcase_add_loop_test(tc, test_removed_segments__a_peer_reads, 0, TRANSFER);
-    tcase_add_test(tc, test_removed_segments__a_recreated_file_goes_too);
-    tcase_add_loop_test(
-        tc, test_removed_segments__power_cuts_beside_fast_retention, 0, 8);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

@@ -2,6 +2,7 @@
 #include "tests/unit/support/cluster_world.h"
 
 #include "raft/group/group_impl.h"
+#include "tests/unit/support/runner/test.h"
 
 /* `victim` leads at first, and later loses entries. */
 static struct node *victim, *second, *third;
@@ -162,7 +163,9 @@ static void expect_no_leader_without(struct node *n)
     start(n);
 }
 
-START_TEST(test_learner__may_have_been_promoted)
+TEST_CASE("replica_poll", .timeout = 120);
+
+TEST(test_learner__may_have_been_promoted, 0, 6)
 {
     begin(_i);
     make_third(MEMBER_LEARNER);
@@ -182,9 +185,8 @@ START_TEST(test_learner__may_have_been_promoted)
     expect_no_leader_without(third);
     end();
 }
-END_TEST
 
-START_TEST(test_learner__its_uncommitted_entries_are_not_required)
+TEST(test_learner__its_uncommitted_entries_are_not_required, 0, 2)
 {
     begin(_i);
     make_third(MEMBER_LEARNER);
@@ -198,7 +200,6 @@ START_TEST(test_learner__its_uncommitted_entries_are_not_required)
     start(second);
     end();
 }
-END_TEST
 
 static void transfer_to_second(struct env *env, void *arg)
 {
@@ -207,7 +208,7 @@ static void transfer_to_second(struct env *env, void *arg)
                      ERR_OK);
 }
 
-START_TEST(test_removed_voter__counts_while_the_removal_is_uncommitted)
+TEST(test_removed_voter__counts_while_the_removal_is_uncommitted, 0, 2)
 {
     begin(_i);
     struct sim_disk_copy *backup = sim_disk_copy(victim->sim_node);
@@ -226,11 +227,10 @@ START_TEST(test_removed_voter__counts_while_the_removal_is_uncommitted)
     expect_no_leader_without(third);
     end();
 }
-END_TEST
 
 /* The intact replica must win the election, although the corrupt replica's log
  * was longer. */
-START_TEST(test_two_voters__elect_the_intact_one)
+TEST(test_two_voters__elect_the_intact_one, 0, 4)
 {
     begin(_i);
     crash(third, SIM_KILL);
@@ -243,9 +243,8 @@ START_TEST(test_two_voters__elect_the_intact_one)
     start(second);
     end();
 }
-END_TEST
 
-START_TEST(test_corrupt_replica__votes_for_a_log_as_long_as_its_own_was)
+TEST(test_corrupt_replica__votes_for_a_log_as_long_as_its_own_was, 0, 2)
 {
     begin(_i);
     crash(third, SIM_KILL);
@@ -253,7 +252,21 @@ START_TEST(test_corrupt_replica__votes_for_a_log_as_long_as_its_own_was)
     start_corrupt(victim, false);
     end();
 }
-END_TEST
+
+TEST(test_corrupt_majority__does_not_elect_an_outdated_replica, 0, 2)
+{
+    begin(_i);
+    crash(third, SIM_KILL);
+    produce_more();
+    crash(victim, SIM_KILL);
+    crash(second, SIM_KILL);
+    start_corrupt(victim, _i % 2 == 1);
+    start_corrupt(second, _i % 2 == 1);
+    start(third);
+    ck_assert(!sim_run_while_not(sim, has_leader, NULL, 30 * SIM_S));
+    producer_end();
+    sim_free(sim);
+}
 
 /* Restarts the victim with this entry corrupted in its WAL. */
 static void corrupt_entry(uint64_t index)
@@ -294,7 +307,7 @@ static void restart_after(struct node *n, uint64_t seconds)
 
 /* The next leader's no-op replaces the corrupt entry. The old entries after it
  * must not return at a restart. */
-START_TEST(test_hole__later_entries_are_not_replayed_again)
+TEST(test_hole__later_entries_are_not_replayed_again)
 {
     begin(_i);
     make_hole();
@@ -305,7 +318,6 @@ START_TEST(test_hole__later_entries_are_not_replayed_again)
     check_replicas();
     end();
 }
-END_TEST
 
 static void drop_tail(struct env *env, void *node)
 {
@@ -314,7 +326,7 @@ static void drop_tail(struct env *env, void *node)
         proof_drop_tail(partition_group(((struct node *)node)->p)), 0);
 }
 
-START_TEST(test_hole__is_remembered_without_a_checkpoint)
+TEST(test_hole__is_remembered_without_a_checkpoint)
 {
     world_begin(1);
     settles_late = true;
@@ -329,7 +341,6 @@ START_TEST(test_hole__is_remembered_without_a_checkpoint)
     start(third);
     end();
 }
-END_TEST
 
 static void remove_second(struct env *env, void *arg)
 {
@@ -339,7 +350,7 @@ static void remove_second(struct env *env, void *arg)
                      ERR_OK);
 }
 
-START_TEST(test_hole__may_hide_that_the_replica_was_the_only_voter)
+TEST(test_hole__may_hide_that_the_replica_was_the_only_voter)
 {
     world_begin(1);
     settles_late = true;
@@ -357,57 +368,9 @@ START_TEST(test_hole__may_hide_that_the_replica_was_the_only_voter)
     producer_end();
     sim_free(sim);
 }
-END_TEST
 
-START_TEST(test_corrupt_majority__does_not_elect_an_outdated_replica)
-{
-    begin(_i);
-    crash(third, SIM_KILL);
-    produce_more();
-    crash(victim, SIM_KILL);
-    crash(second, SIM_KILL);
-    start_corrupt(victim, _i % 2 == 1);
-    start_corrupt(second, _i % 2 == 1);
-    start(third);
-    ck_assert(!sim_run_while_not(sim, has_leader, NULL, 30 * SIM_S));
-    producer_end();
-    sim_free(sim);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("replica_poll");
-    TCase *c = tcase_create("replica_poll");
-    (void)check_tables;
-    tcase_set_timeout(c, 120);
-    tcase_add_loop_test(c, test_learner__may_have_been_promoted, 0, 6);
-    tcase_add_loop_test(
-        c, test_learner__its_uncommitted_entries_are_not_required, 0, 2);
-    tcase_add_loop_test(
-        c, test_removed_voter__counts_while_the_removal_is_uncommitted, 0, 2);
-    tcase_add_loop_test(c, test_two_voters__elect_the_intact_one, 0, 4);
-    tcase_add_loop_test(
-        c, test_corrupt_replica__votes_for_a_log_as_long_as_its_own_was, 0, 2);
-    tcase_add_loop_test(
-        c, test_corrupt_majority__does_not_elect_an_outdated_replica, 0, 2);
-    tcase_add_test(c, test_hole__later_entries_are_not_replayed_again);
-    tcase_add_test(c, test_hole__is_remembered_without_a_checkpoint);
-    tcase_add_test(c, test_hole__may_hide_that_the_replica_was_the_only_voter);
-    suite_add_tcase(suite, c);
-    TCase *unusable = tcase_create("unusable");
-    tcase_set_timeout(unusable, 300);
-    tcase_add_checked_fixture(unusable, keep_files, NULL);
-    tcase_add_loop_test(unusable, test_learner__may_have_been_promoted, 1, 2);
-    tcase_add_test(unusable, test_two_voters__elect_the_intact_one);
-    tcase_add_test(
-        unusable, test_corrupt_replica__votes_for_a_log_as_long_as_its_own_was);
-    tcase_add_test(unusable,
-                   test_corrupt_majority__does_not_elect_an_outdated_replica);
-    suite_add_tcase(suite, unusable);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
-}
+TEST_CASE("unusable", .timeout = 300, .setup = keep_files);
+TEST_AGAIN(test_learner__may_have_been_promoted, 1, 2);
+TEST_AGAIN(test_two_voters__elect_the_intact_one);
+TEST_AGAIN(test_corrupt_replica__votes_for_a_log_as_long_as_its_own_was);
+TEST_AGAIN(test_corrupt_majority__does_not_elect_an_outdated_replica);

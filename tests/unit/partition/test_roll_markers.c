@@ -4,6 +4,7 @@
 #include "partition/partition_impl.h"
 #include "partition/record/roll_marker.h"
 #include "schema/fetch.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/share/share_world.h"
 
 /* One letter per offset: a record or a marker. */
@@ -164,7 +165,9 @@ static int64_t expect_records(struct reader_model model)
     return r.position;
 }
 
-START_TEST(test_roll_markers__consumers_get_only_records)
+TEST_CASE("roll_markers", .timeout = 120);
+
+TEST(test_roll_markers__consumers_get_only_records, 0, N_PLACES)
 {
     begin((enum place)_i);
     for (int32_t bytes = 1; bytes <= 1 << 20; bytes *= 1024) {
@@ -182,18 +185,16 @@ START_TEST(test_roll_markers__consumers_get_only_records)
     ck_assert_int_eq(old.position, END + 1);
     world_end();
 }
-END_TEST
 
-START_TEST(test_roll_markers__a_link_gets_every_offset)
+TEST(test_roll_markers__a_link_gets_every_offset, 0, N_PLACES)
 {
     begin((enum place)_i);
     expect_records((struct reader_model){
         .version = 12, .max_bytes = 1 << 20, .copies = true});
     world_end();
 }
-END_TEST
 
-START_TEST(test_roll_markers__a_last_one_is_not_due_for_compaction)
+TEST(test_roll_markers__a_last_one_is_not_due_for_compaction)
 {
     begin(IN_SEGMENTS);
     world_set_topic("t", "cleanup.policy", "compact");
@@ -203,24 +204,4 @@ START_TEST(test_roll_markers__a_last_one_is_not_due_for_compaction)
     ck_assert_int_eq(flush_state(&leader()->flush)->base.v, END - 1);
     ck_assert_uint_eq(leader()->erasure.compaction_due_ms, 0);
     world_end();
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("roll_markers");
-    TCase *tcase = tcase_create("roll_markers");
-    tcase_set_timeout(tcase, 120);
-    tcase_add_loop_test(tcase, test_roll_markers__consumers_get_only_records, 0,
-                        N_PLACES);
-    tcase_add_loop_test(tcase, test_roll_markers__a_link_gets_every_offset, 0,
-                        N_PLACES);
-    tcase_add_test(tcase,
-                   test_roll_markers__a_last_one_is_not_due_for_compaction);
-    suite_add_tcase(suite, tcase);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

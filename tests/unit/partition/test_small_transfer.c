@@ -6,6 +6,7 @@
 #include "raft/group/group_impl.h"
 #include "tests/unit/support/cluster_world.h"
 #include "tests/unit/support/in_child.h"
+#include "tests/unit/support/runner/test.h"
 
 enum shape {
     EXTENDS,     /* the replica's only segment grows */
@@ -158,9 +159,12 @@ static bool is_open(void *arg)
     return away->p != NULL;
 }
 
+TEST_CASE("small_transfer", .timeout = 300);
+
 /* With one partition the round fsyncs each file, as it does for any number
  * where syncfs is not reliable. */
-START_TEST(test_small_transfer__survives_a_power_loss_at_any_point)
+TEST(test_small_transfer__survives_a_power_loss_at_any_point, 0,
+     3 * (BEYOND_SMALL + 1))
 {
     static const enum sim_crash fates[] = {SIM_DROP_ALL, SIM_RANDOM, SIM_TORN};
     int result = 1;
@@ -175,7 +179,42 @@ START_TEST(test_small_transfer__survives_a_power_loss_at_any_point)
     ck_assert_uint_gt(power.at, 8);
     end();
 }
-END_TEST
+
+/* ---- rounds that fail ---------------------------------------------------- */
+static bool is_postponed(void *arg)
+{
+    (void)arg;
+    return away->p != NULL && away->p->catchup.transfer != NULL &&
+           away->p->catchup.transfer->postponed;
+}
+
+static void spoil_log(void *arg, const char *path, uint64_t size)
+{
+    if (strncmp(path + strlen(path) - 4, ".log", 4) == 0) {
+        *(bool *)arg = sim_disk_flip(away->sim_node, path, size / 2, 0);
+    }
+}
+
+/* After a failed fsync, the file may not have the bytes that were written. */
+TEST(test_small_transfer__is_written_again_after_a_failed_fsync, EXTENDS,
+     CREATES + 1)
+{
+    bool spoiled = false;
+    begin((enum shape)_i);
+    sim_node_restart(away->sim_node);
+    ck_assert(sim_run_while_not(sim, is_open, NULL, SIM_S));
+    sim_disk_no_space_at_sync(away->sim_node, ".log");
+    ck_assert(sim_run_while_not(sim, is_postponed, NULL, 20 * SIM_S));
+    ck_assert_int_eq(away->p->catchup.transfer->n_files, 0);
+    sim_disk_list(away->sim_node, spoil_log, &spoiled);
+    ck_assert(spoiled);
+    ck_assert(sim_run_while_not(sim, has_switched, NULL, 20 * SIM_S));
+    ck_assert_int_eq(n_cancelled, 0);
+    crash(away, SIM_DROP_ALL);
+    ck_assert(restart_alone());
+    ck_assert_int_eq(check_tables(), producer.value);
+    end();
+}
 
 /* ---- what the round gets ------------------------------------------------- */
 static struct {
@@ -199,7 +238,8 @@ static bool job_has_run(void *arg)
 
 /* A power loss cannot show a missing fsync of the directory: the simulated disk
  * makes names durable in order, so the checkpoint's name covers the others. */
-START_TEST(test_small_transfer__hands_new_names_to_the_round)
+TEST(test_small_transfer__hands_new_names_to_the_round, EXTENDS,
+     BEYOND_SMALL + 1)
 {
     bool creates = _i != EXTENDS;
     begin((enum shape)_i);
@@ -218,62 +258,4 @@ START_TEST(test_small_transfer__hands_new_names_to_the_round)
     ck_assert_int_eq(spy.job->new_dir != NULL, _i == CREATES);
     check_replicas();
     end();
-}
-END_TEST
-
-/* ---- rounds that fail ---------------------------------------------------- */
-static bool is_postponed(void *arg)
-{
-    (void)arg;
-    return away->p != NULL && away->p->catchup.transfer != NULL &&
-           away->p->catchup.transfer->postponed;
-}
-
-static void spoil_log(void *arg, const char *path, uint64_t size)
-{
-    if (strncmp(path + strlen(path) - 4, ".log", 4) == 0) {
-        *(bool *)arg = sim_disk_flip(away->sim_node, path, size / 2, 0);
-    }
-}
-
-/* After a failed fsync, the file may not have the bytes that were written. */
-START_TEST(test_small_transfer__is_written_again_after_a_failed_fsync)
-{
-    bool spoiled = false;
-    begin((enum shape)_i);
-    sim_node_restart(away->sim_node);
-    ck_assert(sim_run_while_not(sim, is_open, NULL, SIM_S));
-    sim_disk_no_space_at_sync(away->sim_node, ".log");
-    ck_assert(sim_run_while_not(sim, is_postponed, NULL, 20 * SIM_S));
-    ck_assert_int_eq(away->p->catchup.transfer->n_files, 0);
-    sim_disk_list(away->sim_node, spoil_log, &spoiled);
-    ck_assert(spoiled);
-    ck_assert(sim_run_while_not(sim, has_switched, NULL, 20 * SIM_S));
-    ck_assert_int_eq(n_cancelled, 0);
-    crash(away, SIM_DROP_ALL);
-    ck_assert(restart_alone());
-    ck_assert_int_eq(check_tables(), producer.value);
-    end();
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("small_transfer");
-    TCase *tc = tcase_create("small_transfer");
-    tcase_set_timeout(tc, 300);
-    tcase_add_loop_test(tc,
-                        test_small_transfer__survives_a_power_loss_at_any_point,
-                        0, 3 * (BEYOND_SMALL + 1));
-    tcase_add_loop_test(
-        tc, test_small_transfer__is_written_again_after_a_failed_fsync, EXTENDS,
-        CREATES + 1);
-    tcase_add_loop_test(tc, test_small_transfer__hands_new_names_to_the_round,
-                        EXTENDS, BEYOND_SMALL + 1);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

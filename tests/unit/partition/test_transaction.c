@@ -1,7 +1,6 @@
 /* Transactions in one partition. Compares what read_committed consumers see
  * with a model, across flushes, segment rolls, restarts and deletion. Also
  * tests batches that wait for verification or an earlier marker. */
-#include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -12,6 +11,7 @@
 #include "partition/partition_impl.h"
 #include "partition/stall.h"
 #include "tests/unit/support/partition_world.h"
+#include "tests/unit/support/runner/test.h"
 
 /* ---- writing ------------------------------------------------------------- */
 struct ended {
@@ -89,33 +89,7 @@ static void call_lookup(struct env *env, void *req)
     }
 }
 
-/* The records are in memory, in one segment, or spread across segments. */
-START_TEST(test_transaction__lag_skips_markers)
-{
-    static const int64_t unread[] = {0, 1, 4, 4, 4, 5, 8, 8, 8};
-    txn_world_begin(1);
-    w.config.segment_bytes = 150 << _i;
-    partition_configure(w.p, &w.config);
-    for (int64_t pid = 1; pid <= 3; pid += 2) {
-        (void)write(pid, 0, 0, 1);
-        (void)write(pid + 1, 0, 0, 1);
-        end(pid, 0, true);
-        end(pid + 1, 0, false);
-    }
-    for (int pass = 0; pass < 2; pass++) {
-        for (int i = 0; i <= 8; i++) {
-            struct partition_timestamp req = {
-                .offset = {i}, .skip_markers = 2, .cb = lookup_done};
-            sim_node_call(w.node, 0, call_lookup, &req);
-            run();
-            ck_assert_int_eq(req.from.v, unread[i]);
-            ck_assert_int_eq(req.timestamp_ms < 0, unread[i] == 8);
-        }
-        settle_and_evict();
-    }
-    world_end();
-}
-END_TEST
+TEST_CASE("seen", .timeout = 60);
 
 /* ---- reading, as Kafka's consumer does ----------------------------------- */
 #define READ_MAX 20000
@@ -195,7 +169,8 @@ static int count_committed(int64_t from)
 }
 
 /* ---- what is seen -------------------------------------------------------- */
-START_TEST(test_transaction__open_one_holds_readers_back)
+
+TEST(test_transaction__open_one_holds_readers_back)
 {
     txn_world_begin(1);
     ck_assert_int_eq(produce_plain(2, 1000, 10), 0);
@@ -214,9 +189,8 @@ START_TEST(test_transaction__open_one_holds_readers_back)
     ck_assert_int_eq(count_committed(0), 3);
     world_end();
 }
-END_TEST
 
-START_TEST(test_transaction__aborted_one_is_named_redpanda_6630)
+TEST(test_transaction__aborted_one_is_named_redpanda_6630)
 {
     txn_world_begin(2);
     write(7, 0, 0, 1);
@@ -241,10 +215,9 @@ START_TEST(test_transaction__aborted_one_is_named_redpanda_6630)
     }
     world_end();
 }
-END_TEST
 
 /* The marker is many segments after the records that it aborts. */
-START_TEST(test_transaction__marker_is_found_segments_later)
+TEST(test_transaction__marker_is_found_segments_later)
 {
     txn_world_begin(3);
     w.config.segment_bytes = 600;
@@ -267,12 +240,11 @@ START_TEST(test_transaction__marker_is_found_segments_later)
     ck_assert_int_eq(count_committed(0), 60);
     world_end();
 }
-END_TEST
 
 /* Producers 1 to 3 overlap, and abort two transactions in three. Producer 9 has
  * one long transaction, which it aborts in the middle of the segment (variant
  * 0) or in the next one. */
-START_TEST(test_transaction__later_aborts_cost_a_fetch_nothing)
+TEST(test_transaction__later_aborts_cost_a_fetch_nothing, 0, 2)
 {
     enum { ROUNDS = 400, MAX_BYTES = 4000 };
     static struct seen seen, expected;
@@ -311,10 +283,9 @@ START_TEST(test_transaction__later_aborts_cost_a_fetch_nothing)
     ck_assert_uint_lt(committed, 3 * plain);
     world_end();
 }
-END_TEST
 
 /* From memory, and from a segment. */
-START_TEST(test_fetch__small_batches_fill_one_response)
+TEST(test_fetch__small_batches_fill_one_response)
 {
     enum { N = 5000 };
     txn_world_begin(5);
@@ -326,10 +297,10 @@ START_TEST(test_fetch__small_batches_fill_one_response)
     ck_assert_int_eq(fetch(0, 1 << 20).n_batches, N);
     world_end();
 }
-END_TEST
 
 /* ---- markers ------------------------------------------------------------- */
-START_TEST(test_transaction__marker_sent_again_is_done_kafka_19999)
+
+TEST(test_transaction__marker_sent_again_is_done_kafka_19999)
 {
     txn_world_begin(4);
     write(7, 3, 0, 1);
@@ -357,9 +328,8 @@ START_TEST(test_transaction__marker_sent_again_is_done_kafka_19999)
     produce(txn_batch(9, 1, 0, 1), KAFKA_INVALID_PRODUCER_EPOCH);
     world_end();
 }
-END_TEST
 
-START_TEST(test_transaction__older_release_gets_none_kafka_16692)
+TEST(test_transaction__older_release_gets_none_kafka_16692)
 {
     txn_world_begin(5);
     fake_level = LEVEL_TRANSACTIONS - 1;
@@ -373,412 +343,6 @@ START_TEST(test_transaction__older_release_gets_none_kafka_16692)
     produce_as(7, 0, 1, 1, KAFKA_INVALID_TXN_STATE);
     world_end();
 }
-END_TEST
-
-/* ---- batches that wait --------------------------------------------------- */
-static struct partition_begin *asked;
-static int n_asked;
-static const char *asked_id; /* the expected transactional id */
-
-static void on_begins(void *arg, struct partition *p,
-                      struct partition_begin *begin)
-{
-    (void)arg, (void)p;
-    ck_assert_ptr_null(asked);
-    ck_assert_uint_eq(begin->transactional_id_size, 4);
-    ck_assert_mem_eq(begin->transactional_id, asked_id, 4);
-    asked = begin;
-    n_asked++;
-}
-
-static void call_agree(struct env *env, void *arg)
-{
-    struct partition_begin *begin = asked;
-    (void)env;
-    asked = NULL;
-    partition_began(begin, *(enum kafka_error *)arg);
-}
-
-static void agree(enum kafka_error error)
-{
-    sim_node_call(w.node, 0, call_agree, &error);
-    run();
-}
-
-static struct produced *sent(int16_t epoch, int32_t sequence)
-{
-    struct produced *d = txn_batch(7, epoch, sequence, 1);
-    d->req.transactional_id = "pays";
-    d->req.transactional_id_size = 4;
-    send(d);
-    run();
-    return d;
-}
-
-static void answered(struct produced *d, enum kafka_error error, int64_t offset)
-{
-    ck_assert(d->done);
-    ck_assert_int_eq(d->req.error, error);
-    ck_assert_int_eq(d->req.base_offset.v, offset);
-    batch_free(d);
-}
-
-static void asking_world_begin(uint64_t seed)
-{
-    asked = NULL;
-    n_asked = 0;
-    asked_id = "pays";
-    fake_level = LEVEL_NEWEST;
-    world_begin_with(seed, on_begins);
-}
-
-START_TEST(test_transaction__begins_when_the_coordinator_agrees)
-{
-    asking_world_begin(6);
-    struct produced *a = sent(0, 0), *b = sent(0, 1), *c = sent(0, 2);
-    ck_assert(!a->done && !b->done && !c->done);
-    /* other producers are not blocked */
-    ck_assert_int_eq(produce_plain(1, 1000, 10), 0);
-    agree(KAFKA_NONE);
-    answered(a, KAFKA_NONE, 1);
-    answered(b, KAFKA_NONE, 2);
-    answered(c, KAFKA_NONE, 3);
-    answered(sent(0, 3), KAFKA_NONE, 4);
-    ck_assert_int_eq(n_asked, 1);
-    end(7, 0, true);
-    a = sent(0, 4);
-    b = sent(0, 5);
-    agree(KAFKA_TRANSACTION_ABORTABLE);
-    answered(a, KAFKA_TRANSACTION_ABORTABLE, -1);
-    answered(b, KAFKA_TRANSACTION_ABORTABLE, -1);
-    ck_assert_int_eq(n_asked, 2);
-    world_end();
-}
-END_TEST
-
-/* A request uses the producer id of another transactional id. */
-START_TEST(test_transaction__a_refusal_is_of_its_id_alone)
-{
-    asking_world_begin(6);
-    struct produced *other = txn_batch(7, 0, 0, 1);
-    other->req.transactional_id = asked_id = "robs";
-    other->req.transactional_id_size = 4;
-    send(other);
-    run();
-    struct produced *own = sent(0, 0);
-    asked_id = "pays";
-    agree(KAFKA_INVALID_PRODUCER_ID_MAPPING);
-    answered(other, KAFKA_INVALID_PRODUCER_ID_MAPPING, -1);
-    ck_assert(!own->done);
-    agree(KAFKA_NONE);
-    answered(own, KAFKA_NONE, 0);
-    world_end();
-}
-END_TEST
-
-/* KAFKA-18575: the next transaction comes before the marker of the last. */
-START_TEST(test_transaction__next_one_waits_for_the_marker_kafka_18575)
-{
-    asking_world_begin(7);
-    struct produced *a = sent(0, 0);
-    agree(KAFKA_NONE);
-    answered(a, KAFKA_NONE, 0);
-    a = sent(1, 0);
-    struct produced *b = sent(1, 1);
-    ck_assert(!a->done && !b->done);
-    ck_assert_ptr_null(asked);
-    ck_assert_int_eq(end_as(7, 1, true, true, 1), KAFKA_NONE);
-    agree(KAFKA_NONE);
-    answered(a, KAFKA_NONE, 2);
-    answered(b, KAFKA_NONE, 3);
-    ck_assert_int_eq(partition_last_stable(w.p).v, 2);
-    world_end();
-}
-END_TEST
-
-/* KAFKA-14884: a verification from before an abort does not apply to the next
- * transaction. */
-START_TEST(test_transaction__answer_from_before_a_marker_is_stale_kafka_14884)
-{
-    asking_world_begin(8);
-    struct produced *a = sent(0, 0);
-    end(7, 0, false);
-    agree(KAFKA_NONE);
-    ck_assert(!a->done);
-    ck_assert_int_eq(n_asked, 2);
-    agree(KAFKA_NONE);
-    answered(a, KAFKA_NONE, 1);
-    end(7, 0, true);
-    a = sent(0, 1);
-    end(7, 1, false);
-    agree(KAFKA_NONE);
-    answered(a, KAFKA_INVALID_PRODUCER_EPOCH, -1);
-    world_end();
-}
-END_TEST
-
-/* An abort invalidates a pending verification, even if the transaction wrote
- * nothing and so gets no marker. */
-START_TEST(test_transaction__answer_from_before_an_end_of_nothing_is_stale)
-{
-    asking_world_begin(10);
-    struct produced *a = sent(0, 0);
-    agree(KAFKA_NONE);
-    answered(a, KAFKA_NONE, 0);
-    end(7, 0, true);
-    a = sent(0, 1);
-    end(7, 0, false);
-    ck_assert_int_eq(partition_end(w.p).v, 2);
-    agree(KAFKA_NONE);
-    ck_assert(!a->done);
-    ck_assert_int_eq(n_asked, 3);
-    agree(KAFKA_INVALID_TXN_STATE);
-    answered(a, KAFKA_INVALID_TXN_STATE, -1);
-    ck_assert_int_eq(partition_last_stable(w.p).v, 2);
-    world_end();
-}
-END_TEST
-
-/* One epoch's verification result does not apply to the next epoch. */
-START_TEST(test_transaction__answer_is_of_one_epoch)
-{
-    asking_world_begin(12);
-    struct produced *a = sent(0, 0), *b = sent(1, 0);
-    agree(KAFKA_INVALID_PRODUCER_EPOCH);
-    answered(a, KAFKA_INVALID_PRODUCER_EPOCH, -1);
-    ck_assert(!b->done);
-    agree(KAFKA_NONE);
-    answered(b, KAFKA_NONE, 0);
-    world_end();
-}
-END_TEST
-
-/* Unresponsive coordinators do not block the producers of other
- * coordinators. */
-#define CROWD 600
-static struct partition_begin *unanswered[CROWD + 1];
-static int n_unanswered;
-
-static void on_begins_silent(void *arg, struct partition *p,
-                             struct partition_begin *begin)
-{
-    (void)arg, (void)p;
-    unanswered[n_unanswered++] = begin;
-}
-
-static void call_respond_last(struct env *env, void *arg)
-{
-    (void)env, (void)arg;
-    partition_began(unanswered[--n_unanswered], KAFKA_NONE);
-}
-
-static struct produced *waiting_of(int64_t producer)
-{
-    struct produced *d = txn_batch(producer, 0, 0, 1);
-    d->req.transactional_id = "pays";
-    d->req.transactional_id_size = 4;
-    send(d);
-    return d;
-}
-
-START_TEST(test_transaction__a_crowd_waits_for_its_coordinators)
-{
-    struct produced *d[CROWD];
-    n_unanswered = 0;
-    fake_level = LEVEL_NEWEST;
-    world_begin_with(13, on_begins_silent);
-    for (int i = 0; i < CROWD; i++) {
-        d[i] = waiting_of(100 + i);
-    }
-    run();
-    struct produced *one = waiting_of(7);
-    run();
-    ck_assert(!one->done);
-    sim_node_call(w.node, 0, call_respond_last, NULL);
-    run();
-    answered(one, KAFKA_NONE, 0);
-    while (n_unanswered > 0) {
-        sim_node_call(w.node, 0, call_respond_last, NULL);
-    }
-    run();
-    for (int i = 0; i < CROWD; i++) {
-        ck_assert(d[i]->done);
-        ck_assert_int_eq(d[i]->req.error, KAFKA_NONE);
-        batch_free(d[i]);
-    }
-    world_end();
-}
-END_TEST
-
-/* The log is full when the coordinator agrees, and the producer's next batch
- * is already waiting for space. */
-START_TEST(test_transaction__a_held_batch_keeps_its_turn)
-{
-    asking_world_begin(15);
-    struct produced *a = sent(0, 0);
-    w.host->busy = true;
-    struct produced *plain = batch_new(1, 1000, 20, -1, -1, -1);
-    send(plain);
-    struct produced *b = sent(0, 1);
-    agree(KAFKA_NONE);
-    ck_assert(!a->done && !plain->done && !b->done);
-    sim_node_call(w.node, 0, call_free_space, w.host);
-    run();
-    answered(a, KAFKA_NONE, 0);
-    answered(plain, KAFKA_NONE, 1);
-    answered(b, KAFKA_NONE, 2);
-    ck_assert_int_eq(n_asked, 1);
-    world_end();
-}
-END_TEST
-
-START_TEST(test_transaction__a_marker_passes_waiting_batches)
-{
-    struct ended e = {.req = {.producer_id = 7,
-                              .control = {CONTROL_COMMIT, 1},
-                              .cb = ended_cb,
-                              .arg = &e}};
-    txn_world_begin(16);
-    (void)write(7, 0, 0, 1);
-    w.host->busy = true;
-    struct produced *plain = batch_new(1, 1000, 20, -1, -1, -1);
-    send(plain);
-    sim_node_call(w.node, 0, call_end, &e);
-    sim_node_call(w.node, 0, call_free_space, w.host);
-    run();
-    ck_assert(e.done && e.req.error == KAFKA_NONE);
-    answered(plain, KAFKA_NONE, 2);
-    world_end();
-}
-END_TEST
-
-/* A group coordinator's batch is rejected and not delayed. The coordinator
- * writes one batch at a time, so a wait would block all its groups. */
-START_TEST(test_transaction__coordinators_do_not_wait)
-{
-    asking_world_begin(11);
-    for (int16_t epoch = 0; epoch < 2; epoch++) {
-        struct produced *d = txn_batch(7, epoch, -1, 1);
-        d->req.own = true;
-        ck_assert_int_eq(
-            produce(d, epoch == 0 ? KAFKA_NONE : KAFKA_CONCURRENT_TRANSACTIONS),
-            epoch == 0 ? 0 : -1);
-    }
-    world_end();
-}
-END_TEST
-
-/* Offsets that arrive after their transaction has ended are rejected, or they
- * would block readers forever. */
-START_TEST(test_transaction__coordinators_come_late)
-{
-    txn_world_begin(13);
-    for (int i = 0; i < 3; i++) {
-        uint64_t asked_ms = env_now_ms(w.p->env);
-        run();
-        if (i != 1) { /* i == 2: the marker finds no open transaction */
-            end(7, 0, false);
-        }
-        int64_t stable = partition_last_stable(w.p).v;
-        struct produced *d = txn_batch(7, 0, -1, 1);
-        d->req.own = true;
-        d->req.asked_ms = asked_ms;
-        produce(d, i == 1 ? KAFKA_NONE : KAFKA_CONCURRENT_TRANSACTIONS);
-        ck_assert_int_eq(partition_last_stable(w.p).v, stable);
-        if (i == 1) {
-            end(7, 0, true);
-            run();
-        }
-    }
-    world_end();
-}
-END_TEST
-
-static void call_cancel(struct env *env, void *arg)
-{
-    struct produced *d = arg;
-    (void)env;
-    ck_assert(partition_produce_cancel(&d->req));
-}
-
-static void call_depose(struct env *env, void *arg)
-{
-    (void)env;
-    fake_lead(arg, false);
-}
-
-START_TEST(test_transaction__nobody_waits_any_more)
-{
-    asking_world_begin(9);
-    struct produced *a = sent(0, 0), *b = sent(0, 1);
-    sim_node_call(w.node, 0, call_cancel, a);
-    sim_node_call(w.node, 0, call_cancel, b);
-    batch_free(a);
-    batch_free(b);
-    agree(KAFKA_NONE);
-    ck_assert_int_eq(partition_end(w.p).v, 0);
-    a = sent(0, 0);
-    sim_node_call(w.node, 0, call_depose, w.host);
-    run();
-    answered(a, KAFKA_NOT_LEADER_OR_FOLLOWER, -1);
-    agree(KAFKA_NONE);
-    ck_assert_int_eq(n_asked, 2);
-    world_end();
-}
-END_TEST
-
-static void call_stall(struct env *env, void *arg)
-{
-    (void)env;
-    partition_fail_stalled(arg);
-}
-
-START_TEST(test_transaction__a_stalled_leader_fails_held_batches)
-{
-    asking_world_begin(9);
-    struct produced *a = sent(0, 0);
-    sim_node_call(w.node, 0, call_stall, w.p);
-    run();
-    answered(a, KAFKA_REQUEST_TIMED_OUT, -1);
-    ck_assert(w.p->produces.turned_away); /* the gap is not the producer's */
-    agree(KAFKA_NONE);
-    ck_assert_int_eq(partition_end(w.p).v, 0);
-    world_end();
-}
-END_TEST
-
-/* The wait for a marker times out. A client with acks=0 has no timeout of its
- * own, so its requests would otherwise keep their memory. */
-START_TEST(test_transaction__nobody_waits_for_ever)
-{
-    static struct produced *held[CROWD];
-    asking_world_begin(14);
-    struct produced *a = sent(0, 0);
-    agree(KAFKA_NONE);
-    answered(a, KAFKA_NONE, 0);
-    for (int i = 0; i < CROWD; i++) {
-        /* The batch waits for the previous epoch's marker, which never
-         * comes. */
-        held[i] = txn_batch(7, 1, i, 1);
-        held[i]->req.acks = 0;
-        send(held[i]);
-    }
-    run();
-    ck_assert(!held[0]->done);
-    sim_run_for(w.sim, LIMIT_PRODUCE_HELD_MS * SIM_MS);
-    for (int i = 0; i < CROWD; i++) {
-        answered(held[i], KAFKA_REQUEST_TIMED_OUT, -1);
-    }
-    struct produced *other = txn_batch(8, 0, 0, 1);
-    other->req.transactional_id = "pays";
-    other->req.transactional_id_size = 4;
-    send(other);
-    run();
-    agree(KAFKA_NONE);
-    answered(other, KAFKA_NONE, 1);
-    world_end();
-}
-END_TEST
 
 /* ---- comparison with a model --------------------------------------------- */
 #define PRODUCERS 5
@@ -802,6 +366,131 @@ static struct {
         bool open;
     } producers[PRODUCERS];
 } m;
+
+static void on_dumped(void *arg, const struct dump_batch *b)
+{
+    int *n = arg;
+    ck_assert(b->crc_ok && b->side_ok);
+    n[0] += (b->header.attributes & BATCH_CONTROL) != 0;
+    n[1] += (b->header.attributes & BATCH_TRANSACTIONAL) != 0;
+}
+
+/* Compaction removes aborted records, and committed records no longer need
+ * their marker. */
+TEST(test_transaction__compaction_forgets_it)
+{
+    static const struct dump_ops ops = {.batch = on_dumped};
+    struct dump_summary sum;
+    int n[2] = {0};
+    txn_world_begin(10);
+    w.config.segment_bytes = 1000;
+    w.config.cleanup_compact = true;
+    w.config.min_cleanable_dirty_ratio = 0.01;
+    partition_configure(w.p, &w.config);
+    for (int i = 0; i < 40; i++) {
+        write(7, 0, i, 1);
+        end(7, 0, i % 2 == 0);
+    }
+    write(8, 0, 0, 1); /* compaction stops at this open transaction */
+    for (int i = 0; i < 20; i++) {
+        produce_plain(1, 1000, 100);
+    }
+    settle_and_evict();
+    ck_assert_int_eq(count_committed(0), 20);
+    sim_run_for(w.sim, 20 * SIM_S);
+    ck_assert_int_gt(w.p->segments.compacted.v, 40);
+    ck_assert_int_le(w.p->segments.compacted.v, 80);
+    ck_assert_int_eq(count_committed(0), 20);
+    end(8, 0, true);
+    ck_assert_int_eq(count_committed(0), 41);
+    for (int i = 0; i < 20; i++) {
+        produce_plain(1, 1000, 100);
+    }
+    settle_and_evict();
+    sim_run_for(w.sim, 20 * SIM_S);
+    ck_assert_int_eq(count_committed(0), 61);
+    ck_assert_int_eq(partition_dump(w.p->env, w.p->dir, &ops, n, &sum), ERR_OK);
+    ck_assert_int_eq(n[0], 0);
+    ck_assert_int_eq(n[1], 0);
+    world_end();
+}
+
+/* The compacted segments end right before an open transaction, with a commit
+ * marker (_i = 0), an abort marker (1), or a record of a transaction that is
+ * aborted later (2). */
+TEST(test_transaction__reader_gets_to_the_open_one, 0, 3)
+{
+    static struct seen seen;
+    txn_world_begin(11);
+    w.config.segment_bytes = 150; /* one segment per batch */
+    w.config.cleanup_compact = true;
+    w.config.min_cleanable_dirty_ratio = 0.01;
+    partition_configure(w.p, &w.config);
+    produce_plain(1, 1000, 20);
+    write(7, 0, 0, 1);
+    if (_i < 2) {
+        end(7, 0, _i == 0);
+    }
+    int64_t open = write(8, 0, 0, 1);
+    if (_i == 2) {
+        /* Compaction keeps the header of a producer's last batch. */
+        write(7, 0, 1, 1);
+        end(7, 0, false);
+    }
+    settle_and_evict();
+    sim_run_for(w.sim, 20 * SIM_S);
+    ck_assert_int_eq(w.p->segments.compacted.v, open);
+    for (int64_t from = 0; from < open; from++) {
+        read_committed(from, 1 << 20, &seen);
+        ck_assert_int_eq(seen.next, open);
+        ck_assert_int_eq(seen.n, (from == 0) + (from <= 1 && _i == 0));
+    }
+    /* A final marker must keep its record, because librdkafka commits past a
+     * marker but not past an empty batch. */
+    struct batch_header h;
+    struct fetched f = fetch_committed(open - 1, 1 << 20);
+    ck_assert_int_eq(batch_header_read(f.batches, (size_t)f.bytes, &h), ERR_OK);
+    ck_assert_int_eq(h.record_count, _i < 2);
+    ck_assert_int_eq(h.leader_epoch,
+                     epochs_at(&w.p->log.epochs, h.base_offset));
+    free(f.batches);
+    end(8, 0, true);
+    ck_assert_int_eq(count_committed(0), 2 + (_i == 0));
+    world_end();
+}
+
+/* An abort marker that compaction removed from the files, but that is still in
+ * memory, must not hide committed records. */
+TEST(test_transaction__abort_that_is_gone_hides_nothing, 0, 2)
+{
+    static struct seen seen;
+    txn_world_begin(12);
+    w.config.segment_bytes = _i == 0 ? 150 : 400;
+    w.config.cleanup_compact = true;
+    w.config.min_cleanable_dirty_ratio = 0.01;
+    partition_configure(w.p, &w.config);
+    produce_plain(1, 1000, 20);
+    for (int n = 1; n < 12; n++) {
+        int32_t sequence = 3 * (n - 1);
+        write(7, 0, sequence, 1);
+        end(7, 0, false);
+        write(7, 0, sequence + 1, 1);
+        settle();
+        end(7, 0, false);
+        settle();
+        int64_t last = write(7, 0, sequence + 2, 1);
+        sim_run_for(w.sim, 20 * SIM_S);
+        end(7, 0, true);
+        for (int64_t from = 0; from <= last; from++) {
+            read_committed(from, 1 << 20, &seen);
+            ck_assert_int_gt(seen.n, 0);
+            ck_assert_int_eq(seen.offsets[seen.n - 1], last);
+        }
+        ck_assert_int_eq(count_committed(0), 1 + n);
+    }
+    ck_assert_int_gt(w.p->segments.compacted.v, 40);
+    world_end();
+}
 
 static void model_add(int64_t offset, int producer, enum fate fate)
 {
@@ -936,135 +625,7 @@ static void model_step(struct prng *r)
     }
 }
 
-static void on_dumped(void *arg, const struct dump_batch *b)
-{
-    int *n = arg;
-    ck_assert(b->crc_ok && b->side_ok);
-    n[0] += (b->header.attributes & BATCH_CONTROL) != 0;
-    n[1] += (b->header.attributes & BATCH_TRANSACTIONAL) != 0;
-}
-
-/* Compaction removes aborted records, and committed records no longer need
- * their marker. */
-START_TEST(test_transaction__compaction_forgets_it)
-{
-    static const struct dump_ops ops = {.batch = on_dumped};
-    struct dump_summary sum;
-    int n[2] = {0};
-    txn_world_begin(10);
-    w.config.segment_bytes = 1000;
-    w.config.cleanup_compact = true;
-    w.config.min_cleanable_dirty_ratio = 0.01;
-    partition_configure(w.p, &w.config);
-    for (int i = 0; i < 40; i++) {
-        write(7, 0, i, 1);
-        end(7, 0, i % 2 == 0);
-    }
-    write(8, 0, 0, 1); /* compaction stops at this open transaction */
-    for (int i = 0; i < 20; i++) {
-        produce_plain(1, 1000, 100);
-    }
-    settle_and_evict();
-    ck_assert_int_eq(count_committed(0), 20);
-    sim_run_for(w.sim, 20 * SIM_S);
-    ck_assert_int_gt(w.p->segments.compacted.v, 40);
-    ck_assert_int_le(w.p->segments.compacted.v, 80);
-    ck_assert_int_eq(count_committed(0), 20);
-    end(8, 0, true);
-    ck_assert_int_eq(count_committed(0), 41);
-    for (int i = 0; i < 20; i++) {
-        produce_plain(1, 1000, 100);
-    }
-    settle_and_evict();
-    sim_run_for(w.sim, 20 * SIM_S);
-    ck_assert_int_eq(count_committed(0), 61);
-    ck_assert_int_eq(partition_dump(w.p->env, w.p->dir, &ops, n, &sum), ERR_OK);
-    ck_assert_int_eq(n[0], 0);
-    ck_assert_int_eq(n[1], 0);
-    world_end();
-}
-END_TEST
-
-/* The compacted segments end right before an open transaction, with a commit
- * marker (_i = 0), an abort marker (1), or a record of a transaction that is
- * aborted later (2). */
-START_TEST(test_transaction__reader_gets_to_the_open_one)
-{
-    static struct seen seen;
-    txn_world_begin(11);
-    w.config.segment_bytes = 150; /* one segment per batch */
-    w.config.cleanup_compact = true;
-    w.config.min_cleanable_dirty_ratio = 0.01;
-    partition_configure(w.p, &w.config);
-    produce_plain(1, 1000, 20);
-    write(7, 0, 0, 1);
-    if (_i < 2) {
-        end(7, 0, _i == 0);
-    }
-    int64_t open = write(8, 0, 0, 1);
-    if (_i == 2) {
-        /* Compaction keeps the header of a producer's last batch. */
-        write(7, 0, 1, 1);
-        end(7, 0, false);
-    }
-    settle_and_evict();
-    sim_run_for(w.sim, 20 * SIM_S);
-    ck_assert_int_eq(w.p->segments.compacted.v, open);
-    for (int64_t from = 0; from < open; from++) {
-        read_committed(from, 1 << 20, &seen);
-        ck_assert_int_eq(seen.next, open);
-        ck_assert_int_eq(seen.n, (from == 0) + (from <= 1 && _i == 0));
-    }
-    /* A final marker must keep its record, because librdkafka commits past a
-     * marker but not past an empty batch. */
-    struct batch_header h;
-    struct fetched f = fetch_committed(open - 1, 1 << 20);
-    ck_assert_int_eq(batch_header_read(f.batches, (size_t)f.bytes, &h), ERR_OK);
-    ck_assert_int_eq(h.record_count, _i < 2);
-    ck_assert_int_eq(h.leader_epoch,
-                     epochs_at(&w.p->log.epochs, h.base_offset));
-    free(f.batches);
-    end(8, 0, true);
-    ck_assert_int_eq(count_committed(0), 2 + (_i == 0));
-    world_end();
-}
-END_TEST
-
-/* An abort marker that compaction removed from the files, but that is still in
- * memory, must not hide committed records. */
-START_TEST(test_transaction__abort_that_is_gone_hides_nothing)
-{
-    static struct seen seen;
-    txn_world_begin(12);
-    w.config.segment_bytes = _i == 0 ? 150 : 400;
-    w.config.cleanup_compact = true;
-    w.config.min_cleanable_dirty_ratio = 0.01;
-    partition_configure(w.p, &w.config);
-    produce_plain(1, 1000, 20);
-    for (int n = 1; n < 12; n++) {
-        int32_t sequence = 3 * (n - 1);
-        write(7, 0, sequence, 1);
-        end(7, 0, false);
-        write(7, 0, sequence + 1, 1);
-        settle();
-        end(7, 0, false);
-        settle();
-        int64_t last = write(7, 0, sequence + 2, 1);
-        sim_run_for(w.sim, 20 * SIM_S);
-        end(7, 0, true);
-        for (int64_t from = 0; from <= last; from++) {
-            read_committed(from, 1 << 20, &seen);
-            ck_assert_int_gt(seen.n, 0);
-            ck_assert_int_eq(seen.offsets[seen.n - 1], last);
-        }
-        ck_assert_int_eq(count_committed(0), 1 + n);
-    }
-    ck_assert_int_gt(w.p->segments.compacted.v, 40);
-    world_end();
-}
-END_TEST
-
-START_TEST(test_transaction__random_beside_a_model)
+TEST(test_transaction__random_beside_a_model, 1, 25)
 {
     struct prng r;
     prng_seed(&r, (uint64_t)_i);
@@ -1081,11 +642,37 @@ START_TEST(test_transaction__random_beside_a_model)
     model_check(&r);
     world_end();
 }
-END_TEST
+
+/* The records are in memory, in one segment, or spread across segments. */
+TEST(test_transaction__lag_skips_markers, 0, 4)
+{
+    static const int64_t unread[] = {0, 1, 4, 4, 4, 5, 8, 8, 8};
+    txn_world_begin(1);
+    w.config.segment_bytes = 150 << _i;
+    partition_configure(w.p, &w.config);
+    for (int64_t pid = 1; pid <= 3; pid += 2) {
+        (void)write(pid, 0, 0, 1);
+        (void)write(pid + 1, 0, 0, 1);
+        end(pid, 0, true);
+        end(pid + 1, 0, false);
+    }
+    for (int pass = 0; pass < 2; pass++) {
+        for (int i = 0; i <= 8; i++) {
+            struct partition_timestamp req = {
+                .offset = {i}, .skip_markers = 2, .cb = lookup_done};
+            sim_node_call(w.node, 0, call_lookup, &req);
+            run();
+            ck_assert_int_eq(req.from.v, unread[i]);
+            ck_assert_int_eq(req.timestamp_ms < 0, unread[i] == 8);
+        }
+        settle_and_evict();
+    }
+    world_end();
+}
 
 /* A coordinator misses its marker's response, is deposed, and retries after its
  * successor has completed that transaction. */
-START_TEST(test_transaction__delayed_marker_jepsen_bufstream)
+TEST(test_transaction__delayed_marker_jepsen_bufstream)
 {
     txn_world_begin(20);
     write(7, 0, 0, 1);
@@ -1100,11 +687,28 @@ START_TEST(test_transaction__delayed_marker_jepsen_bufstream)
     ck_assert_int_eq(count_committed(0), 1);
     world_end();
 }
-END_TEST
+
+static struct produced *sent(int16_t epoch, int32_t sequence)
+{
+    struct produced *d = txn_batch(7, epoch, sequence, 1);
+    d->req.transactional_id = "pays";
+    d->req.transactional_id_size = 4;
+    send(d);
+    run();
+    return d;
+}
+
+static void answered(struct produced *d, enum kafka_error error, int64_t offset)
+{
+    ck_assert(d->done);
+    ck_assert_int_eq(d->req.error, error);
+    ck_assert_int_eq(d->req.base_offset.v, offset);
+    batch_free(d);
+}
 
 /* The next epoch's batch must wait for the abort marker, because clients skip
  * aborted records by producer id, whatever the epoch. */
-START_TEST(test_transaction__abort_spares_the_next_epoch_redpanda_3232)
+TEST(test_transaction__abort_spares_the_next_epoch_redpanda_3232)
 {
     txn_world_begin(21);
     write(7, 0, 0, 1);
@@ -1116,7 +720,6 @@ START_TEST(test_transaction__abort_spares_the_next_epoch_redpanda_3232)
     ck_assert_int_eq(count_committed(0), 1);
     world_end();
 }
-END_TEST
 
 static void call_role(struct env *env, void *arg)
 {
@@ -1140,7 +743,7 @@ static void call_ready(struct env *env, void *arg)
     fake_release(w.host);
 }
 
-START_TEST(test_transaction__new_leader_guesses_nothing_redpanda_7544)
+TEST(test_transaction__new_leader_guesses_nothing_redpanda_7544)
 {
     txn_world_begin(22);
     produce_plain(1, 1000, 10);
@@ -1157,9 +760,8 @@ START_TEST(test_transaction__new_leader_guesses_nothing_redpanda_7544)
     ck_assert_int_eq(count_committed(0), 1);
     world_end();
 }
-END_TEST
 
-START_TEST(test_transaction__new_leader_sees_no_gap_librdkafka_3575)
+TEST(test_transaction__new_leader_sees_no_gap_librdkafka_3575)
 {
     txn_world_begin(23);
     write(7, 0, 0, 1);
@@ -1176,60 +778,378 @@ START_TEST(test_transaction__new_leader_sees_no_gap_librdkafka_3575)
     ck_assert_int_eq(count_committed(0), 3);
     world_end();
 }
-END_TEST
 
-int main(void)
+TEST_CASE("waits");
+
+/* ---- batches that wait --------------------------------------------------- */
+static struct partition_begin *asked;
+static int n_asked;
+static const char *asked_id; /* the expected transactional id */
+
+static void on_begins(void *arg, struct partition *p,
+                      struct partition_begin *begin)
 {
-    Suite *s = suite_create("transaction");
-    TCase *seen = tcase_create("seen"), *waits = tcase_create("waits");
-    tcase_set_timeout(seen, 60);
-    tcase_add_test(seen, test_transaction__open_one_holds_readers_back);
-    tcase_add_test(seen, test_transaction__aborted_one_is_named_redpanda_6630);
-    tcase_add_test(seen, test_transaction__marker_is_found_segments_later);
-    tcase_add_loop_test(
-        seen, test_transaction__later_aborts_cost_a_fetch_nothing, 0, 2);
-    tcase_add_test(seen, test_fetch__small_batches_fill_one_response);
-    tcase_add_test(seen,
-                   test_transaction__marker_sent_again_is_done_kafka_19999);
-    tcase_add_test(seen, test_transaction__older_release_gets_none_kafka_16692);
-    tcase_add_test(seen, test_transaction__compaction_forgets_it);
-    tcase_add_loop_test(seen, test_transaction__reader_gets_to_the_open_one, 0,
-                        3);
-    tcase_add_loop_test(
-        seen, test_transaction__abort_that_is_gone_hides_nothing, 0, 2);
-    tcase_add_loop_test(seen, test_transaction__random_beside_a_model, 1, 25);
-    tcase_add_test(waits, test_transaction__begins_when_the_coordinator_agrees);
-    tcase_add_test(waits, test_transaction__a_refusal_is_of_its_id_alone);
-    tcase_add_test(waits,
-                   test_transaction__next_one_waits_for_the_marker_kafka_18575);
-    tcase_add_test(
-        waits,
-        test_transaction__answer_from_before_a_marker_is_stale_kafka_14884);
-    tcase_add_test(
-        waits, test_transaction__answer_from_before_an_end_of_nothing_is_stale);
-    tcase_add_test(waits, test_transaction__answer_is_of_one_epoch);
-    tcase_add_test(waits, test_transaction__a_crowd_waits_for_its_coordinators);
-    tcase_add_test(waits, test_transaction__coordinators_do_not_wait);
-    tcase_add_test(waits, test_transaction__coordinators_come_late);
-    tcase_add_test(waits, test_transaction__nobody_waits_any_more);
-    tcase_add_test(waits,
-                   test_transaction__a_stalled_leader_fails_held_batches);
-    tcase_add_test(waits, test_transaction__nobody_waits_for_ever);
-    tcase_add_test(waits, test_transaction__a_held_batch_keeps_its_turn);
-    tcase_add_test(waits, test_transaction__a_marker_passes_waiting_batches);
-    suite_add_tcase(s, seen);
-    tcase_add_loop_test(seen, test_transaction__lag_skips_markers, 0, 4);
-    tcase_add_test(seen, test_transaction__delayed_marker_jepsen_bufstream);
-    tcase_add_test(seen,
-                   test_transaction__abort_spares_the_next_epoch_redpanda_3232);
-    tcase_add_test(seen,
-                   test_transaction__new_leader_guesses_nothing_redpanda_7544);
-    tcase_add_test(seen,
-                   test_transaction__new_leader_sees_no_gap_librdkafka_3575);
-    suite_add_tcase(s, waits);
-    SRunner *runner = srunner_create(s);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
+    (void)arg, (void)p;
+    ck_assert_ptr_null(asked);
+    ck_assert_uint_eq(begin->transactional_id_size, 4);
+    ck_assert_mem_eq(begin->transactional_id, asked_id, 4);
+    asked = begin;
+    n_asked++;
+}
+
+static void call_agree(struct env *env, void *arg)
+{
+    struct partition_begin *begin = asked;
+    (void)env;
+    asked = NULL;
+    partition_began(begin, *(enum kafka_error *)arg);
+}
+
+static void agree(enum kafka_error error)
+{
+    sim_node_call(w.node, 0, call_agree, &error);
+    run();
+}
+
+static void asking_world_begin(uint64_t seed)
+{
+    asked = NULL;
+    n_asked = 0;
+    asked_id = "pays";
+    fake_level = LEVEL_NEWEST;
+    world_begin_with(seed, on_begins);
+}
+
+TEST(test_transaction__begins_when_the_coordinator_agrees)
+{
+    asking_world_begin(6);
+    struct produced *a = sent(0, 0), *b = sent(0, 1), *c = sent(0, 2);
+    ck_assert(!a->done && !b->done && !c->done);
+    /* other producers are not blocked */
+    ck_assert_int_eq(produce_plain(1, 1000, 10), 0);
+    agree(KAFKA_NONE);
+    answered(a, KAFKA_NONE, 1);
+    answered(b, KAFKA_NONE, 2);
+    answered(c, KAFKA_NONE, 3);
+    answered(sent(0, 3), KAFKA_NONE, 4);
+    ck_assert_int_eq(n_asked, 1);
+    end(7, 0, true);
+    a = sent(0, 4);
+    b = sent(0, 5);
+    agree(KAFKA_TRANSACTION_ABORTABLE);
+    answered(a, KAFKA_TRANSACTION_ABORTABLE, -1);
+    answered(b, KAFKA_TRANSACTION_ABORTABLE, -1);
+    ck_assert_int_eq(n_asked, 2);
+    world_end();
+}
+
+/* A request uses the producer id of another transactional id. */
+TEST(test_transaction__a_refusal_is_of_its_id_alone)
+{
+    asking_world_begin(6);
+    struct produced *other = txn_batch(7, 0, 0, 1);
+    other->req.transactional_id = asked_id = "robs";
+    other->req.transactional_id_size = 4;
+    send(other);
+    run();
+    struct produced *own = sent(0, 0);
+    asked_id = "pays";
+    agree(KAFKA_INVALID_PRODUCER_ID_MAPPING);
+    answered(other, KAFKA_INVALID_PRODUCER_ID_MAPPING, -1);
+    ck_assert(!own->done);
+    agree(KAFKA_NONE);
+    answered(own, KAFKA_NONE, 0);
+    world_end();
+}
+
+/* KAFKA-18575: the next transaction comes before the marker of the last. */
+TEST(test_transaction__next_one_waits_for_the_marker_kafka_18575)
+{
+    asking_world_begin(7);
+    struct produced *a = sent(0, 0);
+    agree(KAFKA_NONE);
+    answered(a, KAFKA_NONE, 0);
+    a = sent(1, 0);
+    struct produced *b = sent(1, 1);
+    ck_assert(!a->done && !b->done);
+    ck_assert_ptr_null(asked);
+    ck_assert_int_eq(end_as(7, 1, true, true, 1), KAFKA_NONE);
+    agree(KAFKA_NONE);
+    answered(a, KAFKA_NONE, 2);
+    answered(b, KAFKA_NONE, 3);
+    ck_assert_int_eq(partition_last_stable(w.p).v, 2);
+    world_end();
+}
+
+/* KAFKA-14884: a verification from before an abort does not apply to the next
+ * transaction. */
+TEST(test_transaction__answer_from_before_a_marker_is_stale_kafka_14884)
+{
+    asking_world_begin(8);
+    struct produced *a = sent(0, 0);
+    end(7, 0, false);
+    agree(KAFKA_NONE);
+    ck_assert(!a->done);
+    ck_assert_int_eq(n_asked, 2);
+    agree(KAFKA_NONE);
+    answered(a, KAFKA_NONE, 1);
+    end(7, 0, true);
+    a = sent(0, 1);
+    end(7, 1, false);
+    agree(KAFKA_NONE);
+    answered(a, KAFKA_INVALID_PRODUCER_EPOCH, -1);
+    world_end();
+}
+
+/* An abort invalidates a pending verification, even if the transaction wrote
+ * nothing and so gets no marker. */
+TEST(test_transaction__answer_from_before_an_end_of_nothing_is_stale)
+{
+    asking_world_begin(10);
+    struct produced *a = sent(0, 0);
+    agree(KAFKA_NONE);
+    answered(a, KAFKA_NONE, 0);
+    end(7, 0, true);
+    a = sent(0, 1);
+    end(7, 0, false);
+    ck_assert_int_eq(partition_end(w.p).v, 2);
+    agree(KAFKA_NONE);
+    ck_assert(!a->done);
+    ck_assert_int_eq(n_asked, 3);
+    agree(KAFKA_INVALID_TXN_STATE);
+    answered(a, KAFKA_INVALID_TXN_STATE, -1);
+    ck_assert_int_eq(partition_last_stable(w.p).v, 2);
+    world_end();
+}
+
+/* One epoch's verification result does not apply to the next epoch. */
+TEST(test_transaction__answer_is_of_one_epoch)
+{
+    asking_world_begin(12);
+    struct produced *a = sent(0, 0), *b = sent(1, 0);
+    agree(KAFKA_INVALID_PRODUCER_EPOCH);
+    answered(a, KAFKA_INVALID_PRODUCER_EPOCH, -1);
+    ck_assert(!b->done);
+    agree(KAFKA_NONE);
+    answered(b, KAFKA_NONE, 0);
+    world_end();
+}
+
+/* Unresponsive coordinators do not block the producers of other
+ * coordinators. */
+#define CROWD 600
+static struct partition_begin *unanswered[CROWD + 1];
+static int n_unanswered;
+
+static void on_begins_silent(void *arg, struct partition *p,
+                             struct partition_begin *begin)
+{
+    (void)arg, (void)p;
+    unanswered[n_unanswered++] = begin;
+}
+
+static void call_respond_last(struct env *env, void *arg)
+{
+    (void)env, (void)arg;
+    partition_began(unanswered[--n_unanswered], KAFKA_NONE);
+}
+
+static struct produced *waiting_of(int64_t producer)
+{
+    struct produced *d = txn_batch(producer, 0, 0, 1);
+    d->req.transactional_id = "pays";
+    d->req.transactional_id_size = 4;
+    send(d);
+    return d;
+}
+
+TEST(test_transaction__a_crowd_waits_for_its_coordinators)
+{
+    struct produced *d[CROWD];
+    n_unanswered = 0;
+    fake_level = LEVEL_NEWEST;
+    world_begin_with(13, on_begins_silent);
+    for (int i = 0; i < CROWD; i++) {
+        d[i] = waiting_of(100 + i);
+    }
+    run();
+    struct produced *one = waiting_of(7);
+    run();
+    ck_assert(!one->done);
+    sim_node_call(w.node, 0, call_respond_last, NULL);
+    run();
+    answered(one, KAFKA_NONE, 0);
+    while (n_unanswered > 0) {
+        sim_node_call(w.node, 0, call_respond_last, NULL);
+    }
+    run();
+    for (int i = 0; i < CROWD; i++) {
+        ck_assert(d[i]->done);
+        ck_assert_int_eq(d[i]->req.error, KAFKA_NONE);
+        batch_free(d[i]);
+    }
+    world_end();
+}
+
+/* A group coordinator's batch is rejected and not delayed. The coordinator
+ * writes one batch at a time, so a wait would block all its groups. */
+TEST(test_transaction__coordinators_do_not_wait)
+{
+    asking_world_begin(11);
+    for (int16_t epoch = 0; epoch < 2; epoch++) {
+        struct produced *d = txn_batch(7, epoch, -1, 1);
+        d->req.own = true;
+        ck_assert_int_eq(
+            produce(d, epoch == 0 ? KAFKA_NONE : KAFKA_CONCURRENT_TRANSACTIONS),
+            epoch == 0 ? 0 : -1);
+    }
+    world_end();
+}
+
+/* Offsets that arrive after their transaction has ended are rejected, or they
+ * would block readers forever. */
+TEST(test_transaction__coordinators_come_late)
+{
+    txn_world_begin(13);
+    for (int i = 0; i < 3; i++) {
+        uint64_t asked_ms = env_now_ms(w.p->env);
+        run();
+        if (i != 1) { /* i == 2: the marker finds no open transaction */
+            end(7, 0, false);
+        }
+        int64_t stable = partition_last_stable(w.p).v;
+        struct produced *d = txn_batch(7, 0, -1, 1);
+        d->req.own = true;
+        d->req.asked_ms = asked_ms;
+        produce(d, i == 1 ? KAFKA_NONE : KAFKA_CONCURRENT_TRANSACTIONS);
+        ck_assert_int_eq(partition_last_stable(w.p).v, stable);
+        if (i == 1) {
+            end(7, 0, true);
+            run();
+        }
+    }
+    world_end();
+}
+
+static void call_cancel(struct env *env, void *arg)
+{
+    struct produced *d = arg;
+    (void)env;
+    ck_assert(partition_produce_cancel(&d->req));
+}
+
+static void call_depose(struct env *env, void *arg)
+{
+    (void)env;
+    fake_lead(arg, false);
+}
+
+TEST(test_transaction__nobody_waits_any_more)
+{
+    asking_world_begin(9);
+    struct produced *a = sent(0, 0), *b = sent(0, 1);
+    sim_node_call(w.node, 0, call_cancel, a);
+    sim_node_call(w.node, 0, call_cancel, b);
+    batch_free(a);
+    batch_free(b);
+    agree(KAFKA_NONE);
+    ck_assert_int_eq(partition_end(w.p).v, 0);
+    a = sent(0, 0);
+    sim_node_call(w.node, 0, call_depose, w.host);
+    run();
+    answered(a, KAFKA_NOT_LEADER_OR_FOLLOWER, -1);
+    agree(KAFKA_NONE);
+    ck_assert_int_eq(n_asked, 2);
+    world_end();
+}
+
+static void call_stall(struct env *env, void *arg)
+{
+    (void)env;
+    partition_fail_stalled(arg);
+}
+
+TEST(test_transaction__a_stalled_leader_fails_held_batches)
+{
+    asking_world_begin(9);
+    struct produced *a = sent(0, 0);
+    sim_node_call(w.node, 0, call_stall, w.p);
+    run();
+    answered(a, KAFKA_REQUEST_TIMED_OUT, -1);
+    ck_assert(w.p->produces.turned_away); /* the gap is not the producer's */
+    agree(KAFKA_NONE);
+    ck_assert_int_eq(partition_end(w.p).v, 0);
+    world_end();
+}
+
+/* The wait for a marker times out. A client with acks=0 has no timeout of its
+ * own, so its requests would otherwise keep their memory. */
+TEST(test_transaction__nobody_waits_for_ever)
+{
+    static struct produced *held[CROWD];
+    asking_world_begin(14);
+    struct produced *a = sent(0, 0);
+    agree(KAFKA_NONE);
+    answered(a, KAFKA_NONE, 0);
+    for (int i = 0; i < CROWD; i++) {
+        /* The batch waits for the previous epoch's marker, which never
+         * comes. */
+        held[i] = txn_batch(7, 1, i, 1);
+        held[i]->req.acks = 0;
+        send(held[i]);
+    }
+    run();
+    ck_assert(!held[0]->done);
+    sim_run_for(w.sim, LIMIT_PRODUCE_HELD_MS * SIM_MS);
+    for (int i = 0; i < CROWD; i++) {
+        answered(held[i], KAFKA_REQUEST_TIMED_OUT, -1);
+    }
+    struct produced *other = txn_batch(8, 0, 0, 1);
+    other->req.transactional_id = "pays";
+    other->req.transactional_id_size = 4;
+    send(other);
+    run();
+    agree(KAFKA_NONE);
+    answered(other, KAFKA_NONE, 1);
+    world_end();
+}
+
+/* The log is full when the coordinator agrees, and the producer's next batch
+ * is already waiting for space. */
+TEST(test_transaction__a_held_batch_keeps_its_turn)
+{
+    asking_world_begin(15);
+    struct produced *a = sent(0, 0);
+    w.host->busy = true;
+    struct produced *plain = batch_new(1, 1000, 20, -1, -1, -1);
+    send(plain);
+    struct produced *b = sent(0, 1);
+    agree(KAFKA_NONE);
+    ck_assert(!a->done && !plain->done && !b->done);
+    sim_node_call(w.node, 0, call_free_space, w.host);
+    run();
+    answered(a, KAFKA_NONE, 0);
+    answered(plain, KAFKA_NONE, 1);
+    answered(b, KAFKA_NONE, 2);
+    ck_assert_int_eq(n_asked, 1);
+    world_end();
+}
+
+TEST(test_transaction__a_marker_passes_waiting_batches)
+{
+    struct ended e = {.req = {.producer_id = 7,
+                              .control = {CONTROL_COMMIT, 1},
+                              .cb = ended_cb,
+                              .arg = &e}};
+    txn_world_begin(16);
+    (void)write(7, 0, 0, 1);
+    w.host->busy = true;
+    struct produced *plain = batch_new(1, 1000, 20, -1, -1, -1);
+    send(plain);
+    sim_node_call(w.node, 0, call_end, &e);
+    sim_node_call(w.node, 0, call_free_space, w.host);
+    run();
+    ck_assert(e.done && e.req.error == KAFKA_NONE);
+    answered(plain, KAFKA_NONE, 2);
+    world_end();
 }

@@ -7,6 +7,7 @@
 #include "raft/host/disk.h"
 #include "raft/log/wal_internal.h"
 #include "tests/unit/support/cluster_world.h"
+#include "tests/unit/support/runner/test.h"
 
 #define SEGMENT "00000000000000000000.log"
 
@@ -80,8 +81,11 @@ static void stall(struct node *n, uint64_t ms)
     sim_disk_stall(n->sim_node, sim_now_ns(sim) + ms * SIM_MS);
 }
 
+TEST_CASE("write_once", .timeout = 300);
+
 /* ---- tests --------------------------------------------------------------- */
-START_TEST(test_write_once__the_wal_holds_references)
+
+TEST(test_write_once__the_wal_holds_references)
 {
     begin(1, 16000, 1 << 30);
     struct node *n = leader();
@@ -95,9 +99,8 @@ START_TEST(test_write_once__the_wal_holds_references)
     ck_assert_uint_lt(logged, 400 * 16000 / 5);
     end();
 }
-END_TEST
 
-START_TEST(test_write_once__waits_for_the_feature_level)
+TEST(test_write_once__waits_for_the_feature_level)
 {
     world_begin(1);
     bypass_bytes = 8192;
@@ -108,11 +111,10 @@ START_TEST(test_write_once__waits_for_the_feature_level)
     ck_assert_uint_eq(stats_of(leader()).bytes_bypassed, 0);
     end();
 }
-END_TEST
 
 /* Power fails at a random moment, while files sometimes cannot be opened or
  * fsynced, so that runs and flushes fail. */
-START_TEST(test_write_once__power_loss)
+TEST(test_write_once__power_loss, 0, 12)
 {
     static const enum sim_crash how[] = {SIM_KILL, SIM_DROP_ALL, SIM_RANDOM,
                                          SIM_TORN};
@@ -143,7 +145,6 @@ START_TEST(test_write_once__power_loss)
     ck_assert_uint_gt(bypassed, 0);
     end();
 }
-END_TEST
 
 /* Isolates the leader when only the first batch of a run has been replicated.
  * Returns that leader. */
@@ -178,7 +179,7 @@ static bool reached(void *node)
 
 /* A truncation cuts a block of the segment in two, and power fails at each of
  * the writes that follow. */
-START_TEST(test_write_once__truncation_within_a_block)
+TEST(test_write_once__truncation_within_a_block, 0, 60)
 {
     begin((uint64_t)_i + 1, _i % 3 == 0 ? 70000 : 10000, 1 << 30);
     struct node *old = isolate_within_a_run();
@@ -197,14 +198,32 @@ START_TEST(test_write_once__truncation_within_a_block)
     ck_assert(restart(old));
     end();
 }
-END_TEST
+
+/* A direct segment write (a run) includes the end of an applied batch. The
+ * batch becomes due for a flush meanwhile, and the write fails. The segment
+ * must stay intact. */
+TEST(test_write_once__flush_during_a_run_that_fails, 0, 2)
+{
+    begin((uint64_t)_i + 1, 10000, 1 << 30);
+    struct node *n = leader();
+    send_to(n, 1);
+    sim_run_for(sim, 20 * SIM_MS);
+    sim_disk_fail_nth(n->sim_node, SIM_DISK_WRITE, 1);
+    stall(n, 450);
+    send_to(n, 1);
+    sim_net_cut(sim, NULL, n->sim_node); /* keeps the batch uncommitted */
+    sim_run_for(sim, 550 * SIM_MS);
+    ck_assert_uint_eq(corrupt_batches(n->p), 0);
+    sim_net_heal_all(sim);
+    end();
+}
 
 static bool is_receiving(void *node)
 {
     return files_holders(&((struct node *)node)->p->files, JOB_RECEIVE) > 0;
 }
 
-START_TEST(test_write_once__state_transfer_over_a_run)
+TEST(test_write_once__state_transfer_over_a_run)
 {
     begin(1, 70000, 1 << 30);
     struct node *old = isolate_within_a_run();
@@ -217,7 +236,6 @@ START_TEST(test_write_once__state_transfer_over_a_run)
     ck_assert(restart(old));
     end();
 }
-END_TEST
 
 static void call_shelve(struct env *env, void *node)
 {
@@ -228,7 +246,7 @@ static void call_shelve(struct env *env, void *node)
 
 /* A move to another disk closes (shelves) the replica, and then deletes the old
  * files. */
-START_TEST(test_write_once__a_shelved_log_needs_no_run)
+TEST(test_write_once__a_shelved_log_needs_no_run)
 {
     char path[LIMIT_PATH];
     begin(1, 5000, 1 << 30);
@@ -244,29 +262,8 @@ START_TEST(test_write_once__a_shelved_log_needs_no_run)
     ck_assert(restart(n));
     end();
 }
-END_TEST
 
-/* A direct segment write (a run) includes the end of an applied batch. The
- * batch becomes due for a flush meanwhile, and the write fails. The segment
- * must stay intact. */
-START_TEST(test_write_once__flush_during_a_run_that_fails)
-{
-    begin((uint64_t)_i + 1, 10000, 1 << 30);
-    struct node *n = leader();
-    send_to(n, 1);
-    sim_run_for(sim, 20 * SIM_MS);
-    sim_disk_fail_nth(n->sim_node, SIM_DISK_WRITE, 1);
-    stall(n, 450);
-    send_to(n, 1);
-    sim_net_cut(sim, NULL, n->sim_node); /* keeps the batch uncommitted */
-    sim_run_for(sim, 550 * SIM_MS);
-    ck_assert_uint_eq(corrupt_batches(n->p), 0);
-    sim_net_heal_all(sim);
-    end();
-}
-END_TEST
-
-START_TEST(test_write_once__no_space_for_a_run)
+TEST(test_write_once__no_space_for_a_run)
 {
     begin(1, 10000, 1 << 30);
     struct node *n = leader();
@@ -282,7 +279,6 @@ START_TEST(test_write_once__no_space_for_a_run)
     ck_assert(restart(n));
     end();
 }
-END_TEST
 
 static void on_fatal(void *failed, struct sim_node *node, const char *line)
 {
@@ -298,7 +294,7 @@ static bool is_set(void *flag)
 
 /* A flush's direct writes stay readable after its fsync has failed. The flush
  * after the restart must write them again, also between bypassed batches. */
-START_TEST(test_write_once__a_failed_flush_is_written_again)
+TEST(test_write_once__a_failed_flush_is_written_again, 0, 8)
 {
     bool failed = false;
     begin(1, _i % 2 == 0 ? 5000 : 10000, 1 << 30);
@@ -321,9 +317,8 @@ START_TEST(test_write_once__a_failed_flush_is_written_again)
     ck_assert_uint_eq(corrupt_batches(n->p), 0);
     end();
 }
-END_TEST
 
-START_TEST(test_write_once__corruption_is_repaired)
+TEST(test_write_once__corruption_is_repaired)
 {
     char path[LIMIT_PATH];
     begin(1, 10000, 1 << 30);
@@ -337,10 +332,9 @@ START_TEST(test_write_once__corruption_is_repaired)
     ck_assert(!restart(n));
     end();
 }
-END_TEST
 
 /* Repair rewrites the block that the last intact batch shares with the next. */
-START_TEST(test_write_once__the_batch_before_a_hole_is_logged_in_full)
+TEST(test_write_once__the_batch_before_a_hole_is_logged_in_full)
 {
     char path[LIMIT_PATH];
     begin(1, 10000, 1 << 30);
@@ -363,12 +357,44 @@ START_TEST(test_write_once__the_batch_before_a_hole_is_logged_in_full)
     ck_assert_uint_ge(group_last(n->p->group), last_intact);
     end();
 }
-END_TEST
+
+/* ---- stopping ------------------------------------------------------------ */
+static void on_stopped(void *stopped)
+{
+    *(bool *)stopped = true;
+}
+
+static bool stopped;
+
+static void call_stop(struct env *env, void *node)
+{
+    (void)env;
+    raft_host_stop(((struct node *)node)->host, 5000, on_stopped, &stopped);
+}
+
+TEST(test_write_once__stop_during_a_run_flushes)
+{
+    begin(1, 10000, 1 << 30);
+    struct node *n = leader();
+    send_to(n, 1);
+    sim_run_for(sim, 20 * SIM_MS);
+    stall(n, 50);
+    send_to(n, 1);
+    ck_assert(wal_is_bypassing(n->host->wal));
+    sim_node_call(n->sim_node, 0, call_stop, n);
+    sim_run_for(sim, SIM_S);
+    ck_assert(stopped);
+    crash(n, SIM_DROP_ALL);
+    ck_assert(restart(n));
+    ck_assert_int_ge(flush_state(&n->p->flush)->next.v, producer.value - 1);
+    end();
+}
 
 /* ---- one sync for the runs and the WAL ----------------------------------- */
+
 /* The process is killed or power fails within a round. Power fails again before
  * anything else fsyncs the segment. */
-START_TEST(test_last_round__crash_within_the_sync)
+TEST(test_last_round__crash_within_the_sync, 0, 3)
 {
     static const enum sim_crash how[] = {SIM_KILL, SIM_DROP_ALL, SIM_TORN};
     begin((uint64_t)_i + 1, 10000, 1 << 30);
@@ -387,7 +413,6 @@ START_TEST(test_last_round__crash_within_the_sync)
     }
     end();
 }
-END_TEST
 
 /* The WAL's last write: one batch that bypassed the WAL. */
 struct last_round {
@@ -433,7 +458,7 @@ static void delete_receipts(struct env *env, void *node)
 
 /* The last WAL write has no receipt. Its bytes in the segment are intact (_i =
  * 0), torn (1), or misread once (2). */
-START_TEST(test_last_round__is_kept_unless_a_run_is_torn)
+TEST(test_last_round__is_kept_unless_a_run_is_torn, 0, 3)
 {
     struct last_round r = write_last_round(10000);
     bool torn = _i == 1;
@@ -450,7 +475,6 @@ START_TEST(test_last_round__is_kept_unless_a_run_is_torn)
     ck_assert(restart(r.node));
     heal_and_end();
 }
-END_TEST
 
 static void delete_segment(struct env *env, void *round)
 {
@@ -475,7 +499,7 @@ static void check_loss_is_known(const struct last_round *r)
     heal_and_end();
 }
 
-START_TEST(test_last_round__a_lost_segment_is_corruption)
+TEST(test_last_round__a_lost_segment_is_corruption, 0, 4)
 {
     struct last_round r = write_last_round(10000);
     if (_i >= 2) {
@@ -486,20 +510,10 @@ START_TEST(test_last_round__a_lost_segment_is_corruption)
     crash(r.node, SIM_KILL);
     check_loss_is_known(&r);
 }
-END_TEST
-
-START_TEST(test_last_round__with_a_receipt_is_never_torn)
-{
-    struct last_round r = write_last_round(_i == 0 ? 10000 : 140000);
-    crash(r.node, SIM_DROP_ALL);
-    ck_assert(sim_disk_flip(r.node->sim_node, r.path, r.position + 5000, 1));
-    check_loss_is_known(&r);
-}
-END_TEST
 
 /* A large batch survives corruption of its last block, which is rewritten if
  * the next batch is truncated. */
-START_TEST(test_last_round__of_large_batches_is_durable)
+TEST(test_last_round__of_large_batches_is_durable)
 {
     struct last_round r = write_last_round(140000);
     uint64_t before = r.node->p->log.end_bytes;
@@ -514,9 +528,16 @@ START_TEST(test_last_round__of_large_batches_is_durable)
     ck_assert_uint_eq(group_last(r.node->p->group), r.index + 3);
     heal_and_end();
 }
-END_TEST
 
-START_TEST(test_last_round__at_the_start_of_a_file_is_durable)
+TEST(test_last_round__with_a_receipt_is_never_torn, 0, 2)
+{
+    struct last_round r = write_last_round(_i == 0 ? 10000 : 140000);
+    crash(r.node, SIM_DROP_ALL);
+    ck_assert(sim_disk_flip(r.node->sim_node, r.path, r.position + 5000, 1));
+    check_loss_is_known(&r);
+}
+
+TEST(test_last_round__at_the_start_of_a_file_is_durable)
 {
     begin(1, 140000, 1 << 30);
     sim_run_for(sim, 5 * SIM_S); /* the preferred replica leads by then */
@@ -535,86 +556,12 @@ START_TEST(test_last_round__at_the_start_of_a_file_is_durable)
     ck_assert_uint_eq(group_last(n->p->group), last);
     end();
 }
-END_TEST
 
-START_TEST(test_last_round__is_attested_by_the_next_write)
+TEST(test_last_round__is_attested_by_the_next_write)
 {
     struct last_round r = write_last_round(10000);
     ck_assert(!wal_runs_are_attested(r.node->host->wal, &r.node->p->id));
     sim_run_for(sim, (LIMIT_WAL_ATTEST_MS + 16) * SIM_MS);
     ck_assert(wal_runs_are_attested(r.node->host->wal, &r.node->p->id));
     heal_and_end();
-}
-END_TEST
-
-/* ---- stopping ------------------------------------------------------------ */
-static void on_stopped(void *stopped)
-{
-    *(bool *)stopped = true;
-}
-
-static bool stopped;
-
-static void call_stop(struct env *env, void *node)
-{
-    (void)env;
-    raft_host_stop(((struct node *)node)->host, 5000, on_stopped, &stopped);
-}
-
-START_TEST(test_write_once__stop_during_a_run_flushes)
-{
-    begin(1, 10000, 1 << 30);
-    struct node *n = leader();
-    send_to(n, 1);
-    sim_run_for(sim, 20 * SIM_MS);
-    stall(n, 50);
-    send_to(n, 1);
-    ck_assert(wal_is_bypassing(n->host->wal));
-    sim_node_call(n->sim_node, 0, call_stop, n);
-    sim_run_for(sim, SIM_S);
-    ck_assert(stopped);
-    crash(n, SIM_DROP_ALL);
-    ck_assert(restart(n));
-    ck_assert_int_ge(flush_state(&n->p->flush)->next.v, producer.value - 1);
-    end();
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("write_once");
-    TCase *tc = tcase_create("write_once");
-    (void)check_tables;
-    tcase_set_timeout(tc, 300);
-    tcase_add_test(tc, test_write_once__the_wal_holds_references);
-    tcase_add_test(tc, test_write_once__waits_for_the_feature_level);
-    tcase_add_loop_test(tc, test_write_once__power_loss, 0, 12);
-    tcase_add_loop_test(tc, test_write_once__truncation_within_a_block, 0, 60);
-    tcase_add_loop_test(tc, test_write_once__flush_during_a_run_that_fails, 0,
-                        2);
-    tcase_add_test(tc, test_write_once__state_transfer_over_a_run);
-    tcase_add_test(tc, test_write_once__a_shelved_log_needs_no_run);
-    tcase_add_test(tc, test_write_once__no_space_for_a_run);
-    tcase_add_loop_test(tc, test_write_once__a_failed_flush_is_written_again, 0,
-                        8);
-    tcase_add_test(tc, test_write_once__corruption_is_repaired);
-    tcase_add_test(tc,
-                   test_write_once__the_batch_before_a_hole_is_logged_in_full);
-    tcase_add_test(tc, test_write_once__stop_during_a_run_flushes);
-    tcase_add_loop_test(tc, test_last_round__crash_within_the_sync, 0, 3);
-    tcase_add_loop_test(tc, test_last_round__is_kept_unless_a_run_is_torn, 0,
-                        3);
-    tcase_add_loop_test(tc, test_last_round__a_lost_segment_is_corruption, 0,
-                        4);
-    tcase_add_test(tc, test_last_round__of_large_batches_is_durable);
-    tcase_add_loop_test(tc, test_last_round__with_a_receipt_is_never_torn, 0,
-                        2);
-    tcase_add_test(tc, test_last_round__at_the_start_of_a_file_is_durable);
-    tcase_add_test(tc, test_last_round__is_attested_by_the_next_write);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

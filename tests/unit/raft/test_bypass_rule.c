@@ -1,9 +1,7 @@
 /* The rule of the WAL bypass, in a loop with a model of a device. Slower writes
  * collect more bytes for the next one, as in a broker. */
-#include <check.h>
-#include <stdlib.h>
-
 #include "raft/log/bypass/rule.h"
+#include "tests/unit/support/runner/test.h"
 
 #define MS 1e6
 #define MIB 1048576.0
@@ -62,21 +60,21 @@ static int run_s(double seconds)
     return (int)(100 * (bypassed / bytes) + 0.5);
 }
 
-START_TEST(test_rule__a_fast_device_always_bypasses)
+TEST_CASE("bypass_rule", .timeout = 60);
+
+TEST(test_rule__a_fast_device_always_bypasses, 0, 2)
 {
     begin(0.1, 2000, _i == 0 ? 1 : 1500);
     ck_assert_int_eq(run_s(60), 100);
 }
-END_TEST
 
-START_TEST(test_rule__a_slow_device_with_spare_bandwidth_never_bypasses)
+TEST(test_rule__a_slow_device_with_spare_bandwidth_never_bypasses, 0, 2)
 {
     begin(_i == 0 ? 1 : 20, 125, _i == 0 ? 30 : 10);
     ck_assert_int_eq(run_s(60), 0);
 }
-END_TEST
 
-START_TEST(test_rule__scarce_bandwidth_bypasses)
+TEST(test_rule__scarce_bandwidth_bypasses, 0, 2)
 {
     begin(1, 125, _i == 0 ? 80 : 10);
     m.shards = _i == 0 ? 1 : 8;
@@ -84,10 +82,17 @@ START_TEST(test_rule__scarce_bandwidth_bypasses)
     ck_assert_int_ge(run_s(300), 97);
     ck_assert(m.queued < 4 * MIB);
 }
-END_TEST
+
+/* A window lasts seconds here, because it needs several writes. */
+TEST(test_rule__a_very_slow_device_is_measured_less_often)
+{
+    begin(50, 2.5, 1.6);
+    run_s(100);
+    ck_assert_int_ge(run_s(1000), 92);
+}
 
 /* Each measurement would overload the device, and delay the commits. */
-START_TEST(test_rule__a_half_loaded_device_is_rarely_measured)
+TEST(test_rule__a_half_loaded_device_is_rarely_measured)
 {
     begin(1, 125, 62.5);
     run_s(2);
@@ -97,19 +102,9 @@ START_TEST(test_rule__a_half_loaded_device_is_rarely_measured)
     ck_assert_uint_eq(bypass_rule_run_bytes(&m.rule, 48 << 10), 16 << 10);
     ck_assert_int_lt(run_s(30), 100);
 }
-END_TEST
-
-/* A window lasts seconds here, because it needs several writes. */
-START_TEST(test_rule__a_very_slow_device_is_measured_less_often)
-{
-    begin(50, 2.5, 1.6);
-    run_s(100);
-    ck_assert_int_ge(run_s(1000), 92);
-}
-END_TEST
 
 /* The load is uneven, and falls well below the rate that filled the device. */
-START_TEST(test_rule__an_uneven_load_keeps_bypassing)
+TEST(test_rule__an_uneven_load_keeps_bypassing)
 {
     begin(1, 125, 80);
     run_s(40);
@@ -118,10 +113,9 @@ START_TEST(test_rule__an_uneven_load_keeps_bypassing)
         ck_assert_int_eq(run_s(1), 100);
     }
 }
-END_TEST
 
 /* One flush at a time cannot carry this load, whatever the bandwidth. */
-START_TEST(test_rule__a_backlog_bypasses)
+TEST(test_rule__a_backlog_bypasses)
 {
     begin(20, 10000, 50);
     ck_assert_int_ge(run_s(60), 90);
@@ -130,9 +124,8 @@ START_TEST(test_rule__a_backlog_bypasses)
     run_s(2);
     ck_assert_int_eq(run_s(60), 0);
 }
-END_TEST
 
-START_TEST(test_rule__follows_the_load)
+TEST(test_rule__follows_the_load)
 {
     begin(1, 125, 30);
     for (int i = 0; i < 3; i++) {
@@ -144,9 +137,8 @@ START_TEST(test_rule__follows_the_load)
         ck_assert_int_eq(run_s(100), 0);
     }
 }
-END_TEST
 
-START_TEST(test_rule__follows_the_bandwidth)
+TEST(test_rule__follows_the_bandwidth)
 {
     begin(1, 1000, 80);
     for (int i = 0; i < 3; i++) {
@@ -158,9 +150,8 @@ START_TEST(test_rule__follows_the_bandwidth)
         ck_assert_int_eq(run_s(100), 0);
     }
 }
-END_TEST
 
-START_TEST(test_rule__follows_the_latency)
+TEST(test_rule__follows_the_latency)
 {
     begin(0.1, 1000, 5);
     for (int i = 0; i < 3; i++) {
@@ -172,39 +163,12 @@ START_TEST(test_rule__follows_the_latency)
         ck_assert_int_eq(run_s(20), 0);
     }
 }
-END_TEST
 
-START_TEST(test_rule__one_stall_changes_nothing)
+TEST(test_rule__one_stall_changes_nothing)
 {
     begin(1, 125, 1);
     for (int i = 0; i < 20; i++) {
         m.stall_ms = 2000;
         ck_assert_int_eq(run_s(3 + i * 0.03), 0);
     }
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("bypass_rule");
-    TCase *tc = tcase_create("bypass_rule");
-    tcase_set_timeout(tc, 60);
-    tcase_add_loop_test(tc, test_rule__a_fast_device_always_bypasses, 0, 2);
-    tcase_add_loop_test(
-        tc, test_rule__a_slow_device_with_spare_bandwidth_never_bypasses, 0, 2);
-    tcase_add_loop_test(tc, test_rule__scarce_bandwidth_bypasses, 0, 2);
-    tcase_add_test(tc, test_rule__a_very_slow_device_is_measured_less_often);
-    tcase_add_test(tc, test_rule__a_half_loaded_device_is_rarely_measured);
-    tcase_add_test(tc, test_rule__an_uneven_load_keeps_bypassing);
-    tcase_add_test(tc, test_rule__a_backlog_bypasses);
-    tcase_add_test(tc, test_rule__follows_the_load);
-    tcase_add_test(tc, test_rule__follows_the_bandwidth);
-    tcase_add_test(tc, test_rule__follows_the_latency);
-    tcase_add_test(tc, test_rule__one_stall_changes_nothing);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,10 +1,10 @@
 /* Membership changes of a Raft group, across leader changes, and their safety
  * rules. */
-#include <check.h>
 #include <string.h>
 
 #include "raft/membership/next_step.h"
 #include "tests/sim/raft_lab_impl.h"
+#include "tests/unit/support/runner/test.h"
 
 enum { A, B, C, D, E };
 
@@ -94,9 +94,11 @@ static void propose(int n)
     }
 }
 
+TEST_CASE("group_change", .timeout = 60);
+
 /* ---- reaching the desired members ---------------------------------------- */
 
-START_TEST(one_is_replaced)
+TEST(one_is_replaced)
 {
     begin(4, 3);
     propose(20);
@@ -111,7 +113,6 @@ START_TEST(one_is_replaced)
     propose(3);
     end();
 }
-END_TEST
 
 /* Runs for 50 ms while D's disk is stalled. */
 static void run_without_disk(void)
@@ -129,7 +130,7 @@ static void run_without_disk(void)
 
 /* The learner is promoted at once even if the leader's poll interval has
  * grown. */
-START_TEST(who_has_caught_up_votes_at_once)
+TEST(who_has_caught_up_votes_at_once, 0, 4)
 {
     begin(4, 3);
     want("ABCD");
@@ -149,9 +150,8 @@ START_TEST(who_has_caught_up_votes_at_once)
     run_until_done(600);
     end();
 }
-END_TEST
 
-START_TEST(a_dead_one_is_replaced)
+TEST(a_dead_one_is_replaced)
 {
     begin(4, 3);
     lab_crash(lab, C, 0);
@@ -167,9 +167,8 @@ START_TEST(a_dead_one_is_replaced)
     propose(3);
     end();
 }
-END_TEST
 
-START_TEST(the_leader_leaves)
+TEST(the_leader_leaves)
 {
     begin(4, 3);
     want("DBC");
@@ -180,10 +179,9 @@ START_TEST(the_leader_leaves)
     ck_assert_int_eq(lab_leader(lab), D);
     end();
 }
-END_TEST
 
 /* A sole replica moves, through a brief configuration with two voters. */
-START_TEST(the_only_one_moves)
+TEST(the_only_one_moves)
 {
     begin(2, 1);
     propose(5);
@@ -196,9 +194,8 @@ START_TEST(the_only_one_moves)
     propose(5);
     end();
 }
-END_TEST
 
-START_TEST(more_and_fewer)
+TEST(more_and_fewer)
 {
     static const char *const lists[] = {"ABC", "ABCDE", "EDA", "A",
                                         "BA",  "CDE",   "E",   "ABCDE"};
@@ -212,9 +209,8 @@ START_TEST(more_and_fewer)
     }
     end();
 }
-END_TEST
 
-START_TEST(only_the_order_changes)
+TEST(only_the_order_changes)
 {
     uint64_t before;
 
@@ -228,10 +224,9 @@ START_TEST(only_the_order_changes)
     ck_assert_int_eq(lab_leader(lab), B);
     end();
 }
-END_TEST
 
 /* An outdated list does not bring back a replica that was removed since. */
-START_TEST(an_old_wish_is_void)
+TEST(an_old_wish_is_void)
 {
     begin(3, 3);
     want("ABC");
@@ -249,10 +244,9 @@ START_TEST(an_old_wish_is_void)
     ck_assert_str_eq(members(B), "AB");
     end();
 }
-END_TEST
 
 /* A new leader resumes where the last one stopped. */
-START_TEST(leaders_change_meanwhile)
+TEST(leaders_change_meanwhile)
 {
     begin(5, 3);
     want("ADE");
@@ -271,7 +265,6 @@ START_TEST(leaders_change_meanwhile)
     ck_assert_str_eq(members(lab_leader(lab)), "ADE");
     end();
 }
-END_TEST
 
 /* ---- what it waits for --------------------------------------------------- */
 
@@ -284,7 +277,7 @@ static void waits(enum group_wait why, int who)
     ck_assert_int_eq((int)change.who, who + 1);
 }
 
-START_TEST(it_tells_what_it_waits_for)
+TEST(it_tells_what_it_waits_for)
 {
     begin(4, 3);
     ck_assert_int_eq(group_change(group(B)).wait, GROUP_WAIT_LEADER);
@@ -303,9 +296,8 @@ START_TEST(it_tells_what_it_waits_for)
     run_until_done(5000);
     end();
 }
-END_TEST
 
-START_TEST(called_off)
+TEST(called_off)
 {
     begin(4, 3);
     lab_crash(lab, D, 0);
@@ -317,7 +309,6 @@ START_TEST(called_off)
     ck_assert_str_eq(members(B), "ABC");
     end();
 }
-END_TEST
 
 static void set_levels(int node, unsigned level, unsigned saved)
 {
@@ -327,7 +318,7 @@ static void set_levels(int node, unsigned level, unsigned saved)
 
 /* Older releases cannot undo a membership change, so they must reject such a
  * log. The checkpoint records the feature level first. */
-START_TEST(not_below_its_level)
+TEST(not_below_its_level)
 {
     begin(4, 3);
     set_levels(A, LEVEL_MEMBERS - 1, LEVEL_MEMBERS - 1);
@@ -346,9 +337,8 @@ START_TEST(not_below_its_level)
     run_until_done(5000);
     end();
 }
-END_TEST
 
-START_TEST(lists_are_checked)
+TEST(lists_are_checked)
 {
     struct group_replica list[GROUP_REPLICAS_MAX + 1];
 
@@ -365,11 +355,10 @@ START_TEST(lists_are_checked)
     ck_assert_int_eq(group_want(group(A), list, 2, 2), ERR_INVALID);
     end();
 }
-END_TEST
 
 /* A removed replica's files may be deleted only once a restart would no longer
  * find the replica in the WAL. */
-START_TEST(void_before_its_files_go)
+TEST(void_before_its_files_go)
 {
     begin(3, 3);
     want("AB");
@@ -381,10 +370,9 @@ START_TEST(void_before_its_files_go)
     ck_assert_ptr_null(group(C));
     end();
 }
-END_TEST
 
 /* group_seats returns only the committed configuration. */
-START_TEST(seats_are_committed)
+TEST(seats_are_committed)
 {
     struct group_seat seats[GROUP_MEMBERS_MAX];
     const struct raft_member list[] = {{A + 1, A, MEMBER_VOTER},
@@ -404,13 +392,12 @@ START_TEST(seats_are_committed)
     ck_assert(seats[2].id == B + 1 && !seats[2].votes);
     end();
 }
-END_TEST
 
 /* ---- a lost majority ----------------------------------------------------- */
 
 /* Two of three disks are lost. The third replica recovers with all its entries,
  * and others join it. */
-START_TEST(one_goes_on_alone)
+TEST(one_goes_on_alone)
 {
     begin(5, 3);
     propose(20);
@@ -442,10 +429,9 @@ START_TEST(one_goes_on_alone)
     propose(3);
     end();
 }
-END_TEST
 
 /* The new term and the new configuration are separate records in the WAL. */
-START_TEST(forced_recovery_resumes_after_a_crash)
+TEST(forced_recovery_resumes_after_a_crash)
 {
     begin(3, 3);
     propose(5);
@@ -467,10 +453,9 @@ START_TEST(forced_recovery_resumes_after_a_crash)
     propose(3);
     end();
 }
-END_TEST
 
 /* Forced recovery in a cluster that never reached LEVEL_MEMBERS. */
-START_TEST(one_goes_on_alone_below_that_level)
+TEST(one_goes_on_alone_below_that_level)
 {
     begin(3, 3);
     for (int i = A; i <= C; i++)
@@ -497,10 +482,9 @@ START_TEST(one_goes_on_alone_below_that_level)
     ck_assert_str_eq(members(B), "BC");
     end();
 }
-END_TEST
 
 /* Only a learner survives. */
-START_TEST(a_learner_goes_on_alone)
+TEST(a_learner_goes_on_alone)
 {
     const struct raft_member list[] = {{A + 1, A, MEMBER_VOTER},
                                        {B + 1, B, MEMBER_LEARNER}};
@@ -531,10 +515,9 @@ START_TEST(a_learner_goes_on_alone)
     propose(3);
     end();
 }
-END_TEST
 
 /* The last voter steps down but stays up, and the learner is not notified. */
-START_TEST(a_learner_forgets_a_silent_leader)
+TEST(a_learner_forgets_a_silent_leader)
 {
     const struct raft_member list[] = {{A + 1, A, MEMBER_VOTER},
                                        {B + 1, B, MEMBER_VOTER},
@@ -557,41 +540,4 @@ START_TEST(a_learner_forgets_a_silent_leader)
     ck_assert_int_ge(lab_leader(lab), A);
     ck_assert_int_eq(group_role(group(C)).leader, lab_leader(lab));
     end();
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("group_change");
-    TCase *tc = tcase_create("group_change");
-    SRunner *runner;
-    int failed;
-
-    tcase_set_timeout(tc, 60);
-    tcase_add_test(tc, one_is_replaced);
-    tcase_add_loop_test(tc, who_has_caught_up_votes_at_once, 0, 4);
-    tcase_add_test(tc, a_dead_one_is_replaced);
-    tcase_add_test(tc, the_leader_leaves);
-    tcase_add_test(tc, the_only_one_moves);
-    tcase_add_test(tc, more_and_fewer);
-    tcase_add_test(tc, only_the_order_changes);
-    tcase_add_test(tc, an_old_wish_is_void);
-    tcase_add_test(tc, leaders_change_meanwhile);
-    tcase_add_test(tc, it_tells_what_it_waits_for);
-    tcase_add_test(tc, called_off);
-    tcase_add_test(tc, not_below_its_level);
-    tcase_add_test(tc, lists_are_checked);
-    tcase_add_test(tc, void_before_its_files_go);
-    tcase_add_test(tc, seats_are_committed);
-    tcase_add_test(tc, one_goes_on_alone);
-    tcase_add_test(tc, forced_recovery_resumes_after_a_crash);
-    tcase_add_test(tc, one_goes_on_alone_below_that_level);
-    tcase_add_test(tc, a_learner_goes_on_alone);
-    tcase_add_test(tc, a_learner_forgets_a_silent_leader);
-    suite_add_tcase(suite, tc);
-    runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

@@ -1,10 +1,10 @@
 /* A Raft group's member list follows its log. A joining replica has no vote
  * until the leader promotes it, and a returning replica accepts members that
  * joined meanwhile. */
-#include <check.h>
 #include <string.h>
 
 #include "tests/sim/raft_lab_impl.h"
+#include "tests/unit/support/runner/test.h"
 
 enum { A, B, C, D }; /* D is the replica that joins later */
 #define D_ID ((replica_id)D + 1)
@@ -68,7 +68,9 @@ static enum member_role role_of(int at, replica_id id)
     return m->role;
 }
 
-START_TEST(first_replicas_name_each_other)
+TEST_CASE("members", .setup = setup, .teardown = teardown);
+
+TEST(first_replicas_name_each_other)
 {
     for (int at = A; at <= C; at++) {
         ck_assert_int_eq(group_n_members(group(at)), 3);
@@ -77,9 +79,8 @@ START_TEST(first_replicas_name_each_other)
         ck_assert_int_eq(group(at)->n_peers, 2);
     }
 }
-END_TEST
 
-START_TEST(who_joins_neither_votes_nor_campaigns)
+TEST(who_joins_neither_votes_nor_campaigns)
 {
     struct message vote = {.type = MESSAGE_VOTE,
                            .from = B + 1,
@@ -104,9 +105,8 @@ START_TEST(who_joins_neither_votes_nor_campaigns)
     }
     ck_assert_uint_eq(group(D)->vote, 0);
 }
-END_TEST
 
-START_TEST(list_follows_the_log)
+TEST(list_follows_the_log)
 {
     ck_assert_int_eq(lab_propose(lab, A, "before"), ERR_OK);
     add(A, D_ID, "4@3");
@@ -123,10 +123,9 @@ START_TEST(list_follows_the_log)
     lab_run(lab, 600);
     ck_assert_uint_eq(lab->nodes[D].applied, lab->nodes[A].applied);
 }
-END_TEST
 
 /* The returning replica's member list is outdated, and lacks the leader. */
-START_TEST(who_was_away_hears_who_joined)
+TEST(who_was_away_hears_who_joined)
 {
     lab_crash(lab, C, 0);
     add(A, D_ID, "4@3");
@@ -143,11 +142,10 @@ START_TEST(who_was_away_hears_who_joined)
     ck_assert_int_eq(group_n_members(group(C)), 4);
     ck_assert_uint_eq(lab->nodes[C].applied, lab->nodes[D].applied);
 }
-END_TEST
 
 /* Checks the member list after a restart, and after a membership entry is
  * truncated. */
-START_TEST(list_survives_restarts_and_truncation)
+TEST(list_survives_restarts_and_truncation)
 {
     add(A, D_ID, "4@3");
     lab_crash(lab, D, 0);
@@ -171,9 +169,8 @@ START_TEST(list_survives_restarts_and_truncation)
     lab_run(lab, 3000);
     ck_assert_int_eq(role_of(A, D_ID), MEMBER_SPARE);
 }
-END_TEST
 
-START_TEST(configurations_are_read_strictly)
+TEST(configurations_are_read_strictly)
 {
     static const char *const good[] = {"4", "4@0", "4@2147483647"};
     static const char *const bad[] = {"",     "5",    "04",   "4@",
@@ -192,25 +189,4 @@ START_TEST(configurations_are_read_strictly)
         raft_configuration_close(&config);
         ck_assert(!members_decode(data, 17 + n, &config));
     }
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("members");
-    TCase *tc = tcase_create("members");
-
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_test(tc, first_replicas_name_each_other);
-    tcase_add_test(tc, who_joins_neither_votes_nor_campaigns);
-    tcase_add_test(tc, list_follows_the_log);
-    tcase_add_test(tc, who_was_away_hears_who_joined);
-    tcase_add_test(tc, list_survives_restarts_and_truncation);
-    tcase_add_test(tc, configurations_are_read_strictly);
-    suite_add_tcase(s, tc);
-    SRunner *runner = srunner_create(s);
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed != 0;
 }

@@ -1,12 +1,12 @@
 /* The steps between two member lists, for every configuration of up to five
  * replicas and every desired list, with each replica dead, behind or caught
  * up. */
-#include <check.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/assert.h"
 #include "raft/membership/next_step.h"
+#include "tests/unit/support/runner/test.h"
 
 #define N 5
 #define STEPS_MAX 60
@@ -264,21 +264,7 @@ static void set_members(struct play *p, int roles)
                 roles % 3 == 1 ? MEMBER_LEARNER : MEMBER_VOTER};
 }
 
-START_TEST(every_configuration_ends_where_it_shall)
-{
-    int from = _i * 27, to = from + 27;
-
-    for (int roles = from; roles < to; roles++)
-        for (int states = 0; states < 243; states++) {
-            struct play p = {0};
-
-            set_members(&p, roles);
-            for (int i = 0, rest = states; i < N; i++, rest /= 3)
-                p.state[i] = (enum state)(rest % 3);
-            play_wanted(&p);
-        }
-}
-END_TEST
+TEST_CASE("steps", .timeout = 120);
 
 /* ---- single steps, as a reader would expect them ------------------------- */
 
@@ -367,7 +353,7 @@ static const struct {
     {"1v 2v 3vx 4l", 1, "124,3", {STEP_DEMOTE, 3, GROUP_WAIT_NONE}},
 };
 
-START_TEST(single_steps)
+TEST(single_steps)
 {
     for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++) {
         struct step s =
@@ -380,10 +366,9 @@ START_TEST(single_steps)
                       steps[i].wanted, (int)s.kind, (int)s.who, (int)s.why);
     }
 }
-END_TEST
 
 /* A broker has one replica at a time. */
-START_TEST(one_replica_on_a_broker)
+TEST(one_replica_on_a_broker)
 {
     const struct group_replica wanted[] = {{1, 1}, {4, 2}};
     struct step_member members[] = {
@@ -399,11 +384,10 @@ START_TEST(one_replica_on_a_broker)
     ck_assert_int_eq(step.kind, STEP_WAIT);
     ck_assert_uint_eq(step.who, 2);
 }
-END_TEST
 
 /* A dead voter whose broker is to get a new replica was on a lost disk. It is
  * removed first, because it cannot return. */
-START_TEST(lost_disk)
+TEST(lost_disk)
 {
     const struct group_replica wanted[] = {{1, 1}, {4, 2}, {3, 3}};
     struct step_member members[] = {
@@ -423,24 +407,18 @@ START_TEST(lost_disk)
     step = next_step(members, 3, 1, wanted, 3, 3);
     ck_assert_int_eq(step.kind, STEP_WAIT);
 }
-END_TEST
 
-int main(void)
+TEST(every_configuration_ends_where_it_shall, 0, 9)
 {
-    Suite *suite = suite_create("reconfigure");
-    TCase *tc = tcase_create("steps");
-    SRunner *runner;
-    int failed;
+    int from = _i * 27, to = from + 27;
 
-    tcase_set_timeout(tc, 120);
-    tcase_add_test(tc, single_steps);
-    tcase_add_test(tc, one_replica_on_a_broker);
-    tcase_add_test(tc, lost_disk);
-    tcase_add_loop_test(tc, every_configuration_ends_where_it_shall, 0, 9);
-    suite_add_tcase(suite, tc);
-    runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
+    for (int roles = from; roles < to; roles++)
+        for (int states = 0; states < 243; states++) {
+            struct play p = {0};
+
+            set_members(&p, roles);
+            for (int i = 0, rest = states; i < N; i++, rest /= 3)
+                p.state[i] = (enum state)(rest % 3);
+            play_wanted(&p);
+        }
 }

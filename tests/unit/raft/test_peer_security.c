@@ -1,20 +1,22 @@
 /* Passwords between brokers, and the restricted connections of dedicated
  * controllers, in the simulated network. */
-#include <check.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/mem.h"
 #include "raft/peer/transport_impl.h"
 #include "tests/sim/sim_env.h"
+#include "tests/unit/support/runner/test.h"
 
 #define SHARDS 2 /* so that half of the accepted connections change shards */
 
 static const struct peer_secret right = {true, {1}}, wrong = {true, {2}};
 
+TEST_CASE("peer_security", .timeout = 60);
+
 /* ---- the login alone ----------------------------------------------------- */
-START_TEST(test_login__fails_if_any_byte_changes)
+
+TEST(test_login__fails_if_any_byte_changes, 0, 4)
 {
     const struct peer_secret secrets[PEER_CLASSES] = {right};
     struct peer_keys keys;
@@ -36,28 +38,8 @@ START_TEST(test_login__fails_if_any_byte_changes)
         ck_assert_int_eq(step.result, changed ? LOGIN_FAILED : LOGIN_DONE);
     }
 }
-END_TEST
 
-START_TEST(test_login__a_recorded_proof_is_rejected)
-{
-    const struct peer_secret secrets[PEER_CLASSES] = {right};
-    struct peer_keys keys;
-    struct peer_login dialer = {0}, first = {0}, second = {0};
-    peer_keys_init(&keys, secrets);
-    struct peer_login_step begin = peer_login_begin(&dialer);
-    struct peer_login_step step =
-        peer_login_acceptor(&first, &keys, begin.message, begin.size);
-    struct peer_login_step proof =
-        peer_login_dialer(&dialer, &right, step.message, step.size);
-
-    (void)peer_login_acceptor(&second, &keys, begin.message, begin.size);
-    step = peer_login_acceptor(&second, &keys, proof.message, proof.size);
-    ck_assert_int_eq(step.result, LOGIN_FAILED);
-    ck_assert(!second.proved[PEER_BROKERS]);
-}
-END_TEST
-
-START_TEST(test_login__a_relay_cannot_replace_the_address)
+TEST(test_login__a_relay_cannot_replace_the_address)
 {
     const struct peer_secret secrets[PEER_CLASSES] = {right};
     struct peer_keys keys;
@@ -74,7 +56,24 @@ START_TEST(test_login__a_relay_cannot_replace_the_address)
     step = peer_login_acceptor(&acceptor, &keys, step.message, step.size);
     ck_assert_int_eq(step.result, LOGIN_FAILED);
 }
-END_TEST
+
+TEST(test_login__a_recorded_proof_is_rejected)
+{
+    const struct peer_secret secrets[PEER_CLASSES] = {right};
+    struct peer_keys keys;
+    struct peer_login dialer = {0}, first = {0}, second = {0};
+    peer_keys_init(&keys, secrets);
+    struct peer_login_step begin = peer_login_begin(&dialer);
+    struct peer_login_step step =
+        peer_login_acceptor(&first, &keys, begin.message, begin.size);
+    struct peer_login_step proof =
+        peer_login_dialer(&dialer, &right, step.message, step.size);
+
+    (void)peer_login_acceptor(&second, &keys, begin.message, begin.size);
+    step = peer_login_acceptor(&second, &keys, proof.message, proof.size);
+    ck_assert_int_eq(step.result, LOGIN_FAILED);
+    ck_assert(!second.proved[PEER_BROKERS]);
+}
 
 /* ---- two nodes ----------------------------------------------------------- */
 struct node {
@@ -222,7 +221,7 @@ static void expect_delivery(bool metadata, bool records)
     sim_free(sim);
 }
 
-START_TEST(test_brokers__need_the_same_password)
+TEST(test_brokers__need_the_same_password, 0, 6)
 {
     const struct peer_secret others[] = {right, wrong, {0}};
     /* From _i = 3 on, controllers need no password. A broker must not be able
@@ -234,9 +233,8 @@ START_TEST(test_brokers__need_the_same_password)
                                .has_controllers = isolated});
     expect_delivery(_i % 3 == 0, _i % 3 == 0);
 }
-END_TEST
 
-START_TEST(test_controller__exchanges_only_metadata)
+TEST(test_controller__exchanges_only_metadata, 0, 2)
 {
     const struct peer_secret its = _i == 0 ? (struct peer_secret){0} : wrong;
     start((struct peer_security){.secrets = {right, its},
@@ -244,9 +242,8 @@ START_TEST(test_controller__exchanges_only_metadata)
           (struct peer_security){.secrets = {its}, .is_controller = true});
     expect_delivery(true, false);
 }
-END_TEST
 
-START_TEST(test_controller__is_rejected_without_its_protection)
+TEST(test_controller__is_rejected_without_its_protection, 0, 2)
 {
     start(
         (struct peer_security){
@@ -255,7 +252,6 @@ START_TEST(test_controller__is_rejected_without_its_protection)
         (struct peer_security){.is_controller = true});
     expect_delivery(false, false);
 }
-END_TEST
 
 /* ---- with a PLAINTEXT controller listener -------------------------------- */
 static const struct peer_security broker = {.secrets = {{true, {1}}},
@@ -264,7 +260,7 @@ static const struct peer_security controller = {.is_controller = true};
 
 /* Simulates a relay: the dialled address is not the address that the acceptor
  * advertises. */
-START_TEST(test_brokers__do_not_log_in_through_a_relay)
+TEST(test_brokers__do_not_log_in_through_a_relay)
 {
     sim = sim_new(1);
     add(0, (struct node){.id = 0, .security = broker});
@@ -276,9 +272,8 @@ START_TEST(test_brokers__do_not_log_in_through_a_relay)
     ck_assert_ptr_null(peer_find(nodes[1].t[0], 0));
     sim_free(sim);
 }
-END_TEST
 
-START_TEST(test_brokers__follow_a_seed_to_its_advertised_address)
+TEST(test_brokers__follow_a_seed_to_its_advertised_address)
 {
     sim = sim_new(1);
     add(0, (struct node){.id = 0, .security = broker, .seed = "n1:9001"});
@@ -289,7 +284,6 @@ START_TEST(test_brokers__follow_a_seed_to_its_advertised_address)
     ck_assert_int_eq(transport_seed_node(nodes[0].t[0], "n1:9001"), 1);
     expect_delivery(true, true);
 }
-END_TEST
 
 static void report_rollback(struct env *env, void *arg)
 {
@@ -300,7 +294,7 @@ static void report_rollback(struct env *env, void *arg)
 
 /* The controller reports impossible progress in its hello, in its response to a
  * hello, and in a response to a request. */
-START_TEST(test_controller__cannot_stop_a_broker_by_reporting_progress)
+TEST(test_controller__cannot_stop_a_broker_by_reporting_progress)
 {
     sim = sim_new(1);
     add(0, (struct node){.id = 0, .security = broker});
@@ -312,9 +306,8 @@ START_TEST(test_controller__cannot_stop_a_broker_by_reporting_progress)
     sim_node_call(nodes[0].sim, 0, report_rollback, nodes[0].t[0]);
     expect_delivery(true, false);
 }
-END_TEST
 
-START_TEST(test_controller__has_no_progress_recorded)
+TEST(test_controller__has_no_progress_recorded)
 {
     start(broker, controller);
     nodes[1].progress = 7;
@@ -324,9 +317,8 @@ START_TEST(test_controller__has_no_progress_recorded)
     ck_assert_uint_eq(peer_find(nodes[0].t[0], 1)->seen.progress, 0);
     sim_free(sim);
 }
-END_TEST
 
-START_TEST(test_controller__gets_a_brokers_id_only_after_it_has_stopped)
+TEST(test_controller__gets_a_brokers_id_only_after_it_has_stopped)
 {
     start(broker, broker);
     add(2, (struct node){.id = 1, .security = controller});
@@ -340,32 +332,4 @@ START_TEST(test_controller__gets_a_brokers_id_only_after_it_has_stopped)
     sim_run_for(sim, 20 * SIM_S);
     ck_assert_int_eq(nodes[2].up, SHARDS);
     sim_free(sim);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("peer_security");
-    TCase *t = tcase_create("peer_security");
-    tcase_set_timeout(t, 60);
-    tcase_add_loop_test(t, test_login__fails_if_any_byte_changes, 0, 4);
-    tcase_add_test(t, test_login__a_relay_cannot_replace_the_address);
-    tcase_add_test(t, test_login__a_recorded_proof_is_rejected);
-    tcase_add_loop_test(t, test_brokers__need_the_same_password, 0, 6);
-    tcase_add_loop_test(t, test_controller__exchanges_only_metadata, 0, 2);
-    tcase_add_loop_test(t, test_controller__is_rejected_without_its_protection,
-                        0, 2);
-    tcase_add_test(t, test_brokers__do_not_log_in_through_a_relay);
-    tcase_add_test(t, test_brokers__follow_a_seed_to_its_advertised_address);
-    tcase_add_test(t,
-                   test_controller__cannot_stop_a_broker_by_reporting_progress);
-    tcase_add_test(t, test_controller__has_no_progress_recorded);
-    tcase_add_test(
-        t, test_controller__gets_a_brokers_id_only_after_it_has_stopped);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,6 +1,7 @@
 /* What partitions with few records cost a simulated broker. */
 #include "partition/partition_impl.h"
 #include "tests/unit/support/load/produced_topic.h"
+#include "tests/unit/support/runner/test.h"
 
 #define PARTITIONS_MAX 1000
 
@@ -46,7 +47,9 @@ static void trickle(int partitions, int seconds)
     }
 }
 
-START_TEST(test_quiet__flushes_do_not_grow_with_the_partitions)
+TEST_CASE("quiet_partitions", .timeout = 300, .teardown = end);
+
+TEST(test_quiet__flushes_do_not_grow_with_the_partitions, 0, 2)
 {
     const int partitions = _i == 0 ? 100 : 1000, seconds = 240;
     begin(partitions, "");
@@ -56,9 +59,8 @@ START_TEST(test_quiet__flushes_do_not_grow_with_the_partitions)
     ck_assert_uint_le(flushes.most_in_a_second, 64);
     ck_assert_uint_le(flushes.oldest_ms, _i == 0 ? 15000 : 145000);
 }
-END_TEST
 
-START_TEST(test_quiet__few_partitions_keep_the_flush_interval)
+TEST(test_quiet__few_partitions_keep_the_flush_interval)
 {
     begin(32, "");
     produce(32, 200);
@@ -67,16 +69,14 @@ START_TEST(test_quiet__few_partitions_keep_the_flush_interval)
     run_and_count_flushes(32, 2);
     ck_assert_uint_eq(flushes.count, 32);
 }
-END_TEST
 
 /* The budget alone would take 20 s for these partitions. */
-START_TEST(test_quiet__erasure_overrides_the_budget)
+TEST(test_quiet__erasure_overrides_the_budget)
 {
     begin(1000, "log.erase.interval.ms=20000\n");
     trickle(1000, 30);
     ck_assert_uint_le(flushes.oldest_ms, 12000);
 }
-END_TEST
 
 static void on_trimmed(struct partition_delete_records *request)
 {
@@ -89,7 +89,7 @@ static void trim(struct env *env, void *request)
     partition_delete_records(replica(0), request);
 }
 
-START_TEST(test_quiet__a_trimmed_partition_does_not_wait_its_turn)
+TEST(test_quiet__a_trimmed_partition_does_not_wait_its_turn)
 {
     struct partition_delete_records request = {.before = {2}, .cb = on_trimmed};
     begin(500, "");
@@ -99,51 +99,6 @@ START_TEST(test_quiet__a_trimmed_partition_does_not_wait_its_turn)
     ck_assert_uint_eq(flushes.count, 1);
     ck_assert_uint_eq(group_of(0)->settled, group_of(0)->applied);
 }
-END_TEST
-
-START_TEST(test_quiet__retention_does_not_wait_for_a_turn)
-{
-    begin(1000, "log.retention.ms=30000\n");
-    produce(1000, 200);
-    sim_run_for(sim, 45 * SIM_S);
-    for (int i = 0; i < 1000; i++) {
-        ck_assert_int_eq(replica(i)->log.start.v, 2);
-    }
-}
-END_TEST
-
-static void trim_all(struct env *env, void *partitions)
-{
-    (void)env;
-    for (int i = 0; i < *(int *)partitions; i++) {
-        struct partition_delete_records *request = mem_alloc(sizeof *request);
-        *request =
-            (struct partition_delete_records){.before = {1}, .cb = on_trimmed};
-        partition_delete_records(replica(i), request);
-    }
-}
-
-/* Each partition needs a roll and a rewrite, on a volume with 1 ms latency.
- * The deadline leaves each as long as 9,000 partitions have by default. */
-START_TEST(test_quiet__erasure_of_many_partitions_is_on_time)
-{
-    int partitions = 300, erased = 0, seconds = 0;
-    begin(partitions, "log.erase.interval.ms=10000\n");
-    sim_disk_latency(broker.node, SIM_MS, SIM_MS, SIM_MS);
-    produce(partitions, 200);
-    sim_node_call(broker.node, 0, flush_all, NULL);
-    sim_run_for(sim, 20 * SIM_S);
-    sim_node_call(broker.node, 0, trim_all, &partitions);
-    while (erased < partitions && seconds++ < 3 * 10) {
-        sim_run_for(sim, SIM_S);
-        erased = 0;
-        for (int i = 0; i < partitions; i++) {
-            erased += replica(i)->erasure.erased.v == 1;
-        }
-    }
-    ck_assert_int_eq(erased, partitions);
-}
-END_TEST
 
 static bool all_have_offset(void *offset)
 {
@@ -157,7 +112,7 @@ static bool all_have_offset(void *offset)
 }
 
 /* The busy partition fills the log buffer and the WAL several times over. */
-START_TEST(test_quiet__a_busy_neighbour_causes_no_flushes)
+TEST(test_quiet__a_busy_neighbour_causes_no_flushes, 0, 2)
 {
     const int quiet = _i == 0 ? 20 : 200;
     int64_t end_offset = 1;
@@ -191,7 +146,56 @@ START_TEST(test_quiet__a_busy_neighbour_causes_no_flushes)
     ck_assert(sim_run_while_not(sim, unit_broker_is_ready, &broker, 9 * SIM_S));
     ck_assert(sim_run_while_not(sim, all_have_offset, &end_offset, 9 * SIM_S));
 }
-END_TEST
+
+static uint64_t bytes_for_a_load(int empty_partitions)
+{
+    begin(1 + empty_partitions, "");
+    uint64_t before = sim_disk_bytes_written(broker.node);
+    for (int i = 0; i < 100; i++) {
+        produce(1, 400000);
+        sim_run_for(sim, 100 * SIM_MS);
+    }
+    return sim_disk_bytes_written(broker.node) - before;
+}
+
+TEST(test_quiet__idle_partitions_add_little_to_a_load)
+{
+    uint64_t alone = bytes_for_a_load(0);
+    end();
+    ck_assert_uint_le(bytes_for_a_load(1000), alone + alone / 50);
+}
+
+static void trim_all(struct env *env, void *partitions)
+{
+    (void)env;
+    for (int i = 0; i < *(int *)partitions; i++) {
+        struct partition_delete_records *request = mem_alloc(sizeof *request);
+        *request =
+            (struct partition_delete_records){.before = {1}, .cb = on_trimmed};
+        partition_delete_records(replica(i), request);
+    }
+}
+
+/* Each partition needs a roll and a rewrite, on a volume with 1 ms latency.
+ * The deadline leaves each as long as 9,000 partitions have by default. */
+TEST(test_quiet__erasure_of_many_partitions_is_on_time)
+{
+    int partitions = 300, erased = 0, seconds = 0;
+    begin(partitions, "log.erase.interval.ms=10000\n");
+    sim_disk_latency(broker.node, SIM_MS, SIM_MS, SIM_MS);
+    produce(partitions, 200);
+    sim_node_call(broker.node, 0, flush_all, NULL);
+    sim_run_for(sim, 20 * SIM_S);
+    sim_node_call(broker.node, 0, trim_all, &partitions);
+    while (erased < partitions && seconds++ < 3 * 10) {
+        sim_run_for(sim, SIM_S);
+        erased = 0;
+        for (int i = 0; i < partitions; i++) {
+            erased += replica(i)->erasure.erased.v == 1;
+        }
+    }
+    ck_assert_int_eq(erased, partitions);
+}
 
 /* Returns the writes of the stop. */
 static uint64_t stop_and_restart(int partitions)
@@ -215,54 +219,19 @@ static uint64_t stop_and_restart(int partitions)
     return writes;
 }
 
-START_TEST(test_quiet__a_stop_does_not_grow_with_the_partitions)
+TEST(test_quiet__a_stop_does_not_grow_with_the_partitions)
 {
     uint64_t few = stop_and_restart(300);
     end();
     ck_assert_uint_le(stop_and_restart(3000), few + few / 4);
 }
-END_TEST
 
-static uint64_t bytes_for_a_load(int empty_partitions)
+TEST(test_quiet__retention_does_not_wait_for_a_turn)
 {
-    begin(1 + empty_partitions, "");
-    uint64_t before = sim_disk_bytes_written(broker.node);
-    for (int i = 0; i < 100; i++) {
-        produce(1, 400000);
-        sim_run_for(sim, 100 * SIM_MS);
+    begin(1000, "log.retention.ms=30000\n");
+    produce(1000, 200);
+    sim_run_for(sim, 45 * SIM_S);
+    for (int i = 0; i < 1000; i++) {
+        ck_assert_int_eq(replica(i)->log.start.v, 2);
     }
-    return sim_disk_bytes_written(broker.node) - before;
-}
-
-START_TEST(test_quiet__idle_partitions_add_little_to_a_load)
-{
-    uint64_t alone = bytes_for_a_load(0);
-    end();
-    ck_assert_uint_le(bytes_for_a_load(1000), alone + alone / 50);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("quiet_partitions");
-    TCase *c = tcase_create("quiet_partitions");
-    tcase_set_timeout(c, 300);
-    tcase_add_checked_fixture(c, NULL, end);
-    tcase_add_loop_test(c, test_quiet__flushes_do_not_grow_with_the_partitions,
-                        0, 2);
-    tcase_add_test(c, test_quiet__few_partitions_keep_the_flush_interval);
-    tcase_add_test(c, test_quiet__erasure_overrides_the_budget);
-    tcase_add_test(c, test_quiet__a_trimmed_partition_does_not_wait_its_turn);
-    tcase_add_loop_test(c, test_quiet__a_busy_neighbour_causes_no_flushes, 0,
-                        2);
-    tcase_add_test(c, test_quiet__idle_partitions_add_little_to_a_load);
-    tcase_add_test(c, test_quiet__erasure_of_many_partitions_is_on_time);
-    tcase_add_test(c, test_quiet__a_stop_does_not_grow_with_the_partitions);
-    tcase_add_test(c, test_quiet__retention_does_not_wait_for_a_turn);
-    suite_add_tcase(suite, c);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

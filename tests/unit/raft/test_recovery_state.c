@@ -1,10 +1,10 @@
 /* Every transition of a replica's recovery, from every state. */
-#include <check.h>
 #include <setjmp.h>
 #include <string.h>
 
 #include "base/assert.h"
 #include "raft/recovery/recovery_state.h"
+#include "tests/unit/support/runner/test.h"
 
 /* A letter for each state, in the order of the enums. */
 #define LOGS "IPN"  /* intact, incomplete (partial), no target */
@@ -57,7 +57,7 @@ static bool apply(const struct transition *t, struct recovery_state *s)
     return true;
 }
 
-START_TEST(test_recovery_state__transition)
+TEST(test_recovery_state__transition, 0, N_TRANSITIONS)
 {
     const struct transition *t = &transitions[_i];
 
@@ -74,28 +74,12 @@ START_TEST(test_recovery_state__transition)
         }
     }
 }
-END_TEST
 
 /* New replicas are zeroed, and may lead. */
-START_TEST(test_recovery_state__zero_is_healthy)
+TEST(test_recovery_state__zero_is_healthy)
 {
     struct recovery_state s;
 
     memset(&s, 0, sizeof s);
     ck_assert(s.log == REPLICA_LOG_INTACT && s.files == REPLICA_FILES_USABLE);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("recovery_state");
-    TCase *tc = tcase_create("recovery_state");
-    tcase_add_loop_test(tc, test_recovery_state__transition, 0, N_TRANSITIONS);
-    tcase_add_test(tc, test_recovery_state__zero_is_healthy);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

@@ -1,9 +1,7 @@
 /* TLS between simulated brokers: which peers are accepted, the errors that the
  * rest get, and enabling TLS or rotating certificates in a running cluster.
  * Each broker has two shards, so that half of the connections change shards. */
-#include <check.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/mem.h"
@@ -12,6 +10,7 @@
 #include "raft/peer/transport.h"
 #include "tests/sim/sim_env.h"
 #include "tests/unit/support/leaks.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/tls_keys.h"
 #include "tests/unit/support/raft/probe.h"
 
@@ -326,7 +325,9 @@ static void expect_talk(void)
     }
 }
 
-START_TEST(test_exchange__whatever_each_of_them_takes)
+TEST_CASE("transport_tls", .timeout = 60, .setup = setup, .teardown = teardown);
+
+TEST(test_exchange__whatever_each_of_them_takes, 0, 4)
 {
     static const enum transport_tls cases[][BROKERS] = {
         {TRANSPORT_TLS_REQUIRED, TRANSPORT_TLS_REQUIRED,
@@ -340,7 +341,6 @@ START_TEST(test_exchange__whatever_each_of_them_takes)
     expect_all_up();
     expect_talk();
 }
-END_TEST
 
 /* ---- getting there ------------------------------------------------------- */
 static void restart_each(enum transport_tls tls)
@@ -352,7 +352,7 @@ static void restart_each(enum transport_tls tls)
     }
 }
 
-START_TEST(test_rolling__from_plain_text_to_tls_and_back)
+TEST(test_rolling__from_plain_text_to_tls_and_back)
 {
     start(TRANSPORT_PLAIN, TRANSPORT_PLAIN, TRANSPORT_PLAIN);
     expect_all_up();
@@ -363,9 +363,8 @@ START_TEST(test_rolling__from_plain_text_to_tls_and_back)
     restart_each(TRANSPORT_PLAIN);
     expect_talk();
 }
-END_TEST
 
-START_TEST(test_corruption__of_a_record_is_counted)
+TEST(test_corruption__of_a_record_is_counted)
 {
     uint64_t n = 0;
     start(TRANSPORT_TLS_REQUIRED, TRANSPORT_TLS_REQUIRED,
@@ -379,7 +378,6 @@ START_TEST(test_corruption__of_a_record_is_counted)
     ck_assert_uint_eq(n, 1);
     expect_all_up();
 }
-END_TEST
 
 static void reconnect_all(void)
 {
@@ -390,7 +388,7 @@ static void reconnect_all(void)
     expect_all_up();
 }
 
-START_TEST(test_authority__is_exchanged_while_they_run)
+TEST(test_authority__is_exchanged_while_they_run)
 {
     start(TRANSPORT_TLS_REQUIRED, TRANSPORT_TLS_REQUIRED,
           TRANSPORT_TLS_REQUIRED);
@@ -408,10 +406,10 @@ START_TEST(test_authority__is_exchanged_while_they_run)
     }
     expect_talk();
 }
-END_TEST
 
 /* ---- rejected peers ------------------------------------------------------ */
-START_TEST(test_refused__who_comes_in_plain_text)
+
+TEST(test_refused__who_comes_in_plain_text)
 {
     start(TRANSPORT_TLS_REQUIRED, TRANSPORT_TLS_REQUIRED, TRANSPORT_PLAIN);
     expect_up(0, 1);
@@ -420,9 +418,8 @@ START_TEST(test_refused__who_comes_in_plain_text)
     expect_why(0, 2, "set peer.tls=accept on that broker");
     expect_why(2, 0, "requires TLS (peer.tls=required)");
 }
-END_TEST
 
-START_TEST(test_refused__whose_certificate_is_no_good)
+TEST(test_refused__whose_certificate_is_no_good, 0, 6)
 {
     static const struct {
         const char *hosts, *usage;
@@ -454,11 +451,10 @@ START_TEST(test_refused__whose_certificate_is_no_good)
     expect_why(0, 2, cases[_i].here);
     expect_why(2, 0, cases[_i].there);
 }
-END_TEST
 
 /* The peer responded in TLS, so the error must not blame its peer.tls
  * setting. */
-START_TEST(test_refused__in_the_middle_of_the_handshake)
+TEST(test_refused__in_the_middle_of_the_handshake)
 {
     bool told = false;
     sim_net_delay(sim, NULL, NULL, 20 * SIM_MS, 20 * SIM_MS);
@@ -474,23 +470,10 @@ START_TEST(test_refused__in_the_middle_of_the_handshake)
     }
     ck_assert(told);
 }
-END_TEST
-
-/* If TLS is optional, a bad certificate disconnects no broker. */
-START_TEST(test_accepted__whose_certificate_is_no_good)
-{
-    show_new(2, "DNS:b7", NULL, _i == 0 ? &authority : &other_authority,
-             &authority, NULL, DAYS);
-    start(TRANSPORT_TLS_ACCEPTED, TRANSPORT_TLS_ACCEPTED,
-          TRANSPORT_TLS_ACCEPTED);
-    expect_all_up();
-    expect_talk();
-}
-END_TEST
 
 /* The impostor has a valid certificate, but claims a running broker's node
  * id. */
-START_TEST(test_refused__who_takes_the_place_of_another)
+TEST(test_refused__who_takes_the_place_of_another)
 {
     struct broker *thief = &brokers[BROKERS];
     start(TRANSPORT_TLS_REQUIRED, TRANSPORT_TLS_REQUIRED,
@@ -504,11 +487,23 @@ START_TEST(test_refused__who_takes_the_place_of_another)
     expect_up(BROKERS, 0);
     expect_why(BROKERS, 0, "broker 1 is at b1:9000");
 }
-END_TEST
+
+/* If TLS is optional, a bad certificate disconnects no broker. */
+TEST(test_accepted__whose_certificate_is_no_good, 0, 2)
+{
+    show_new(2, "DNS:b7", NULL, _i == 0 ? &authority : &other_authority,
+             &authority, NULL, DAYS);
+    start(TRANSPORT_TLS_ACCEPTED, TRANSPORT_TLS_ACCEPTED,
+          TRANSPORT_TLS_ACCEPTED);
+    expect_all_up();
+    expect_talk();
+}
+
+TEST_CASE("slow", .timeout = 60, .setup = setup, .teardown = teardown);
 
 /* Round trips of 0.8 s stand for any reason why a handshake takes seconds, such
  * as many shards that connect at once with little CPU. */
-START_TEST(test_slow_handshakes_succeed)
+TEST(test_slow_handshakes_succeed, 0, 2)
 {
     const enum transport_tls tls =
         _i ? TRANSPORT_TLS_REQUIRED : TRANSPORT_PLAIN;
@@ -516,33 +511,4 @@ START_TEST(test_slow_handshakes_succeed)
     start(tls, tls, tls);
     sim_run_for(sim, 20 * SIM_S);
     expect_all_up();
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("transport_tls");
-    TCase *t = tcase_create("transport_tls");
-    tcase_add_checked_fixture(t, setup, teardown);
-    tcase_set_timeout(t, 60);
-    tcase_add_loop_test(t, test_exchange__whatever_each_of_them_takes, 0, 4);
-    tcase_add_test(t, test_rolling__from_plain_text_to_tls_and_back);
-    tcase_add_test(t, test_corruption__of_a_record_is_counted);
-    tcase_add_test(t, test_authority__is_exchanged_while_they_run);
-    tcase_add_test(t, test_refused__who_comes_in_plain_text);
-    tcase_add_loop_test(t, test_refused__whose_certificate_is_no_good, 0, 6);
-    tcase_add_test(t, test_refused__in_the_middle_of_the_handshake);
-    tcase_add_test(t, test_refused__who_takes_the_place_of_another);
-    tcase_add_loop_test(t, test_accepted__whose_certificate_is_no_good, 0, 2);
-    suite_add_tcase(s, t);
-    t = tcase_create("slow");
-    tcase_add_checked_fixture(t, setup, teardown);
-    tcase_set_timeout(t, 60);
-    tcase_add_loop_test(t, test_slow_handshakes_succeed, 0, 2);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

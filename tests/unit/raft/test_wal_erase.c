@@ -1,9 +1,8 @@
 /* Erasure of old records from the WAL's files (raft/log/erase/wal_erase.h). */
-#include <check.h>
-
 #include "raft/log/wal_internal.h"
 #include "tests/unit/support/crash/wal_model.h"
 #include "tests/unit/support/disk_search.h"
+#include "tests/unit/support/runner/test.h"
 
 #define ERASE_MS 100000
 #define DEADLINE_US (UINT64_C(3000) * ERASE_MS)
@@ -101,8 +100,10 @@ static void end(void)
     model_end(&m);
 }
 
+TEST_CASE("wal_erase", .timeout = 120);
+
 /* Both entries are small enough to be copied into the receipts. */
-START_TEST(test_wal_erase__idle)
+TEST(test_wal_erase__idle, 0, 2)
 {
     begin(ERASE_MS);
     struct sample first = append(0, 30000), second = append(0, 30000);
@@ -123,7 +124,6 @@ START_TEST(test_wal_erase__idle)
     expect_no_more_writes();
     end();
 }
-END_TEST
 
 static void call_write_zeros(struct env *env, void *path)
 {
@@ -144,7 +144,7 @@ static bool is_erasing(void *arg)
 
 /* The process dies between writing zeros and their fsync. The next one reads
  * zeros, but a power loss would bring the records back. */
-START_TEST(test_wal_erase__killed_while_erasing)
+TEST(test_wal_erase__killed_while_erasing)
 {
     char path[256];
     begin(ERASE_MS);
@@ -159,10 +159,9 @@ START_TEST(test_wal_erase__killed_while_erasing)
     ck_assert_str_eq(holder(&sample), "");
     end();
 }
-END_TEST
 
 /* Later generations never reach the end of the files that a burst has used. */
-START_TEST(test_wal_erase__light_traffic_after_a_burst)
+TEST(test_wal_erase__light_traffic_after_a_burst)
 {
     struct sample burst[40];
     int group = 0;
@@ -183,9 +182,8 @@ START_TEST(test_wal_erase__light_traffic_after_a_burst)
     ck_assert_str_eq(holder(&light), "");
     end();
 }
-END_TEST
 
-START_TEST(test_wal_erase__busy_wal_writes_few_zeros)
+TEST(test_wal_erase__busy_wal_writes_few_zeros)
 {
     int group = 0;
     begin(ERASE_MS);
@@ -197,9 +195,8 @@ START_TEST(test_wal_erase__busy_wal_writes_few_zeros)
     ck_assert_uint_lt(stats().bytes_erased, stats().bytes_written / 25);
     end();
 }
-END_TEST
 
-START_TEST(test_wal_erase__beside_a_stuck_group)
+TEST(test_wal_erase__beside_a_stuck_group, 0, 2)
 {
     int group = 1;
     begin(ERASE_MS);
@@ -219,10 +216,9 @@ START_TEST(test_wal_erase__beside_a_stuck_group)
     ck_assert_str_eq(holder(&needed), "");
     end();
 }
-END_TEST
 
 /* Peers take a broker whose progress has decreased for a restored copy. */
-START_TEST(test_wal_erase__keeps_the_progress_without_groups)
+TEST(test_wal_erase__keeps_the_progress_without_groups)
 {
     begin(ERASE_MS);
     struct sample deleted = append(0, 30000);
@@ -237,7 +233,6 @@ START_TEST(test_wal_erase__keeps_the_progress_without_groups)
     ck_assert_uint_eq(wal_progress(m.wal), progress);
     model_end(&m);
 }
-END_TEST
 
 static void zero_file(void *arg, const char *path, uint64_t size)
 {
@@ -247,7 +242,7 @@ static void zero_file(void *arg, const char *path, uint64_t size)
 }
 
 /* Neither a receipt nor a checkpoint shows that the second file was in use. */
-START_TEST(test_wal_erase__erased_file_is_no_wal)
+TEST(test_wal_erase__erased_file_is_no_wal)
 {
     begin(ERASE_MS);
     append(0, 100);
@@ -260,35 +255,12 @@ START_TEST(test_wal_erase__erased_file_is_no_wal)
     ck_assert_int_eq(model_open_damaged(&m), MODEL_REFUSED);
     model_end(&m);
 }
-END_TEST
 
-START_TEST(test_wal_erase__disabled)
+TEST(test_wal_erase__disabled)
 {
     begin(0);
     struct sample kept = append(0, 100);
     model_run_us(&m, DEADLINE_US);
     ck_assert_str_ne(holder(&kept), "");
     model_end(&m);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("wal_erase");
-    TCase *tcase = tcase_create("wal_erase");
-    tcase_set_timeout(tcase, 120);
-    tcase_add_loop_test(tcase, test_wal_erase__idle, 0, 2);
-    tcase_add_test(tcase, test_wal_erase__killed_while_erasing);
-    tcase_add_test(tcase, test_wal_erase__light_traffic_after_a_burst);
-    tcase_add_test(tcase, test_wal_erase__busy_wal_writes_few_zeros);
-    tcase_add_loop_test(tcase, test_wal_erase__beside_a_stuck_group, 0, 2);
-    tcase_add_test(tcase, test_wal_erase__keeps_the_progress_without_groups);
-    tcase_add_test(tcase, test_wal_erase__erased_file_is_no_wal);
-    tcase_add_test(tcase, test_wal_erase__disabled);
-    suite_add_tcase(suite, tcase);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

@@ -1,11 +1,10 @@
 /* Corruption of the last WAL write, which was reported as durable: recovery
  * restores it, reports what is missing, or fails. Recovery never silently
  * discards the write. */
-#include <check.h>
-
 #include "raft/log/wal_internal.h"
 #include "tests/unit/support/crash/wal_model.h"
 #include "tests/unit/support/in_child.h"
+#include "tests/unit/support/runner/test.h"
 
 #define RECEIPTS "/data/log/wal.receipts"
 enum { SMALL = 900, LARGE = 70000, SECTOR = 512, NO_SUCH_READ = 50 };
@@ -119,7 +118,9 @@ static struct written write_and_crash(uint32_t size, bool starts_file)
     return w;
 }
 
-START_TEST(test_receipt__a_small_flush_is_restored)
+TEST_CASE("wal_receipt", .timeout = 120, .setup = setup, .teardown = teardown);
+
+TEST(test_receipt__a_small_flush_is_restored, 0, 2)
 {
     struct written w = write_and_crash(SMALL, _i == 1);
     for (uint64_t at = w.from; at < w.from + 1500; at += 37) {
@@ -128,9 +129,8 @@ START_TEST(test_receipt__a_small_flush_is_restored)
     erase(&w);
     ck_assert_int_eq(recover(), MODEL_WHOLE);
 }
-END_TEST
 
-START_TEST(test_receipt__a_large_flush_is_salvaged)
+TEST(test_receipt__a_large_flush_is_salvaged, 0, 2)
 {
     struct written w = write_and_crash(LARGE, _i == 1);
     ck_assert(!wal_receipt_goes_with_flush((uint32_t)(w.to - w.from), false));
@@ -144,9 +144,8 @@ START_TEST(test_receipt__a_large_flush_is_salvaged)
     ck_assert_int_eq(model_open_damaged(&m), MODEL_LACKS);
     ck_assert_int_eq(m.lacking, 1);
 }
-END_TEST
 
-START_TEST(test_receipt__several_flushes_are_lost)
+TEST(test_receipt__several_flushes_are_lost, 0, 3)
 {
     write_flush(SMALL);
     struct written w = write_flush(_i == 1 ? LARGE : SMALL);
@@ -159,10 +158,9 @@ START_TEST(test_receipt__several_flushes_are_lost)
                                            MODEL_REFUSED};
     ck_assert_int_eq(recover(), expected[_i]);
 }
-END_TEST
 
 /* The next write and its receipt are torn. */
-START_TEST(test_receipt__survives_a_power_failure_in_the_next_write)
+TEST(test_receipt__survives_a_power_failure_in_the_next_write)
 {
     for (int round = 0; round < 40; round++) {
         struct written w = write_flush(SMALL);
@@ -176,9 +174,8 @@ START_TEST(test_receipt__survives_a_power_failure_in_the_next_write)
         ck_assert_uint_ge(m.now.groups[0].last, last);
     }
 }
-END_TEST
 
-START_TEST(test_receipt__is_not_needed_for_an_intact_flush)
+TEST(test_receipt__is_not_needed_for_an_intact_flush, 0, 2)
 {
     write_and_crash(_i == 0 ? SMALL : LARGE, false);
     for (uint64_t at = 0; at < 120; at += 9) {
@@ -191,11 +188,10 @@ START_TEST(test_receipt__is_not_needed_for_an_intact_flush)
     ck_assert_int_eq(env_file_unlink(sim_env(m.node, 0), RECEIPTS), ERR_OK);
     ck_assert_int_eq(recover(), MODEL_WHOLE);
 }
-END_TEST
 
 /* Recovery must fail if the last flush before a restart is zeroed. WAL
  * positions jump at a restart, so the number of lost records is unknown. */
-START_TEST(test_recovery__zeros_before_a_restart_are_corruption)
+TEST(test_recovery__zeros_before_a_restart_are_corruption)
 {
     struct written w = write_and_crash(SMALL, false);
     /* Each recovery replaces a receipt, until none has a copy of the flush. */
@@ -207,32 +203,9 @@ START_TEST(test_recovery__zeros_before_a_restart_are_corruption)
     ck_assert_int_eq(verdict_after(w.path, w.from + 2 * SECTOR, SECTOR),
                      MODEL_REFUSED);
 }
-END_TEST
-
-START_TEST(test_receipt__restores_an_attested_flush)
-{
-    struct written w = write_flush(SMALL);
-    model_run_us(&m, 1000000);
-    model_crash(&m, SIM_DROP_ALL);
-    erase(&w);
-    ck_assert_int_eq(recover(), MODEL_WHOLE);
-}
-END_TEST
-
-/* The second vote is at each offset around a block boundary. */
-START_TEST(test_recovery__a_corrupt_vote_is_never_taken_for_an_entry)
-{
-    uint32_t vote_at = 20 * WAL_BLOCK - 64 + WAL_FRAME_ALIGN * (uint32_t)_i;
-    write_flush(LARGE); /* moves past the small first file */
-    struct written w = write_and_crash(
-        vote_at - WAL_FLUSH_HEADER - 2 * WAL_FRAME_HEADER, false);
-    ck_assert_int_eq(verdict_after(w.path, w.from + vote_at + 9, 0),
-                     MODEL_REFUSED);
-}
-END_TEST
 
 /* Recovery reads the newest file more than once. */
-START_TEST(test_recovery__one_bad_read_discards_nothing)
+TEST(test_recovery__one_bad_read_discards_nothing, 0, 24)
 {
     struct written w = write_flush(SMALL);
     while (w.from > 0) {
@@ -245,7 +218,6 @@ START_TEST(test_recovery__one_bad_read_discards_nothing)
     ck_assert(sim_disk_rot_read(m.node, w.path, 1 + (uint64_t)_i % 3));
     ck_assert_int_ne(model_open_damaged(&m), MODEL_WRONG);
 }
-END_TEST
 
 static int fail_read_and_recover(void *nth)
 {
@@ -260,7 +232,7 @@ static int fail_read_and_recover(void *nth)
 }
 
 /* Each read of a recovery fails in turn, those of the receipts included. */
-START_TEST(test_recovery__one_read_error_discards_nothing)
+TEST(test_recovery__one_read_error_discards_nothing, 0, 2)
 {
     write_and_crash(_i == 0 ? SMALL : LARGE, false);
     uint64_t nth = 1;
@@ -271,7 +243,26 @@ START_TEST(test_recovery__one_read_error_discards_nothing)
     }
     ck_assert_uint_gt(nth, WAL_RECEIPT_SLOTS);
 }
-END_TEST
+
+TEST(test_receipt__restores_an_attested_flush)
+{
+    struct written w = write_flush(SMALL);
+    model_run_us(&m, 1000000);
+    model_crash(&m, SIM_DROP_ALL);
+    erase(&w);
+    ck_assert_int_eq(recover(), MODEL_WHOLE);
+}
+
+/* The second vote is at each offset around a block boundary. */
+TEST(test_recovery__a_corrupt_vote_is_never_taken_for_an_entry, 0, 20)
+{
+    uint32_t vote_at = 20 * WAL_BLOCK - 64 + WAL_FRAME_ALIGN * (uint32_t)_i;
+    write_flush(LARGE); /* moves past the small first file */
+    struct written w = write_and_crash(
+        vote_at - WAL_FLUSH_HEADER - 2 * WAL_FRAME_HEADER, false);
+    ck_assert_int_eq(verdict_after(w.path, w.from + vote_at + 9, 0),
+                     MODEL_REFUSED);
+}
 
 static int recover_without_block(void *arg)
 {
@@ -285,7 +276,7 @@ static int verdict_without_block(const char *path, uint64_t at)
     return in_child(recover_without_block, &(struct corruption){path, at, 0});
 }
 
-START_TEST(test_recovery__an_unreadable_block_is_corruption)
+TEST(test_recovery__an_unreadable_block_is_corruption, 0, 4)
 {
     struct written w = write_and_crash(_i < 2 ? SMALL : LARGE, _i % 2 == 1);
     for (uint64_t at = w.from; at < w.to; at += WAL_BLOCK) {
@@ -305,10 +296,9 @@ START_TEST(test_recovery__an_unreadable_block_is_corruption)
         ck_assert_int_eq(verdict_without_block(spare, WAL_BLOCK), MODEL_WHOLE);
     }
 }
-END_TEST
 
 /* Without its receipt, nothing shows that the write was not acknowledged. */
-START_TEST(test_recovery__an_unreadable_write_is_never_taken_for_torn)
+TEST(test_recovery__an_unreadable_write_is_never_taken_for_torn, 0, 8)
 {
     struct written w = write_and_crash(_i % 2 == 0 ? SMALL : LARGE, _i / 2 % 2);
     for (unsigned slot = 0; slot < WAL_RECEIPT_SLOTS; slot++) {
@@ -321,7 +311,6 @@ START_TEST(test_recovery__an_unreadable_write_is_never_taken_for_torn)
     ck_assert_int_eq(verdict_without_block(w.path, w.to + 3 * WAL_BLOCK),
                      MODEL_WHOLE);
 }
-END_TEST
 
 static void write_other_meta(struct env *env, void *arg)
 {
@@ -336,45 +325,9 @@ static void write_other_meta(struct env *env, void *arg)
 }
 
 /* There is no checkpoint that would name the WAL. */
-START_TEST(test_recovery__the_file_list_of_another_wal_discards_nothing)
+TEST(test_recovery__the_file_list_of_another_wal_discards_nothing)
 {
     write_and_crash(SMALL, false);
     sim_node_call(m.node, 0, write_other_meta, NULL);
     ck_assert_int_eq(recover(), MODEL_REFUSED);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("wal_receipt");
-    TCase *tc = tcase_create("wal_receipt");
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_set_timeout(tc, 120);
-    tcase_add_loop_test(tc, test_receipt__a_small_flush_is_restored, 0, 2);
-    tcase_add_loop_test(tc, test_receipt__a_large_flush_is_salvaged, 0, 2);
-    tcase_add_loop_test(tc, test_receipt__several_flushes_are_lost, 0, 3);
-    tcase_add_test(tc,
-                   test_receipt__survives_a_power_failure_in_the_next_write);
-    tcase_add_loop_test(tc, test_receipt__is_not_needed_for_an_intact_flush, 0,
-                        2);
-    tcase_add_test(tc, test_recovery__zeros_before_a_restart_are_corruption);
-    tcase_add_loop_test(tc, test_recovery__one_bad_read_discards_nothing, 0,
-                        24);
-    tcase_add_loop_test(tc, test_recovery__one_read_error_discards_nothing, 0,
-                        2);
-    tcase_add_test(tc, test_receipt__restores_an_attested_flush);
-    tcase_add_loop_test(
-        tc, test_recovery__a_corrupt_vote_is_never_taken_for_an_entry, 0, 20);
-    tcase_add_loop_test(tc, test_recovery__an_unreadable_block_is_corruption, 0,
-                        4);
-    tcase_add_loop_test(
-        tc, test_recovery__an_unreadable_write_is_never_taken_for_torn, 0, 8);
-    tcase_add_test(
-        tc, test_recovery__the_file_list_of_another_wal_discards_nothing);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

@@ -1,8 +1,7 @@
 /* The WAL of one of 32 shards (raft/log/wal_zero_fill.h). */
-#include <check.h>
-
 #include "base/env/disk_space.h"
 #include "tests/unit/support/crash/wal_model.h"
+#include "tests/unit/support/runner/test.h"
 
 #define MIB (UINT64_C(1) << 20)
 #define DISK (1024 * MIB)
@@ -58,7 +57,9 @@ static void append(int n, uint32_t size)
     }
 }
 
-START_TEST(test_wal_sizes__small_without_load)
+TEST_CASE("wal_sizes", .timeout = 120);
+
+TEST(test_wal_sizes__small_without_load)
 {
     begin_on(DISK, 0);
     append(1, 100);
@@ -67,9 +68,8 @@ START_TEST(test_wal_sizes__small_without_load)
     ck_assert_uint_le(wal_file_bytes(m.wal), DISK / 16 / SHARDS);
     model_end(&m);
 }
-END_TEST
 
-START_TEST(test_wal_sizes__one_busy_shard_exceeds_an_equal_share)
+TEST(test_wal_sizes__one_busy_shard_exceeds_an_equal_share)
 {
     begin_on(DISK, DISK / 4 - 32 * MIB);
     append(400, 200000);
@@ -77,9 +77,8 @@ START_TEST(test_wal_sizes__one_busy_shard_exceeds_an_equal_share)
     ck_assert_uint_le(wal_file_bytes(m.wal), 32 * MIB);
     model_end(&m);
 }
-END_TEST
 
-START_TEST(test_wal_sizes__large_entries_fit_when_others_took_all)
+TEST(test_wal_sizes__large_entries_fit_when_others_took_all)
 {
     begin_on(DISK, DISK / 4);
     append(10, 200000);
@@ -88,10 +87,9 @@ START_TEST(test_wal_sizes__large_entries_fit_when_others_took_all)
     ck_assert_uint_le(wal_file_bytes(m.wal), 8 * MIB);
     model_end(&m);
 }
-END_TEST
 
 /* A start reads whole files, so their size follows the rate, not the disk. */
-START_TEST(test_wal_sizes__a_light_load_keeps_files_small_on_a_large_disk)
+TEST(test_wal_sizes__a_light_load_keeps_files_small_on_a_large_disk)
 {
     begin_on(100 * DISK, 0);
     append(1500, 20000);
@@ -101,11 +99,10 @@ START_TEST(test_wal_sizes__a_light_load_keeps_files_small_on_a_large_disk)
     ck_assert_uint_gt(wal_file_bytes(m.wal), 32 * MIB);
     model_end(&m);
 }
-END_TEST
 
 /* The entries take 90% of the disk's bandwidth, so zero-filling could not keep
  * up. The power then fails at various points of a file's life. */
-START_TEST(test_wal_sizes__a_slow_disk_gets_files_without_zero_filling)
+TEST(test_wal_sizes__a_slow_disk_gets_files_without_zero_filling, 0, 15)
 {
     const enum sim_crash how[] = {SIM_DROP_ALL, SIM_RANDOM, SIM_TORN};
     uint32_t size = 50000;
@@ -123,28 +120,4 @@ START_TEST(test_wal_sizes__a_slow_disk_gets_files_without_zero_filling)
     m.options.space = NULL; /* it was in the node's memory */
     ck_assert_int_eq(model_open(&m), ERR_OK);
     model_end(&m);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("wal_sizes");
-    TCase *tcase = tcase_create("wal_sizes");
-    tcase_set_timeout(tcase, 120);
-    tcase_add_test(tcase, test_wal_sizes__small_without_load);
-    tcase_add_test(tcase,
-                   test_wal_sizes__one_busy_shard_exceeds_an_equal_share);
-    tcase_add_test(tcase,
-                   test_wal_sizes__large_entries_fit_when_others_took_all);
-    tcase_add_test(
-        tcase, test_wal_sizes__a_light_load_keeps_files_small_on_a_large_disk);
-    tcase_add_loop_test(
-        tcase, test_wal_sizes__a_slow_disk_gets_files_without_zero_filling, 0,
-        15);
-    suite_add_tcase(suite, tcase);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

@@ -1,12 +1,12 @@
 /* The decision table of WAL recovery: its properties for all facts, and one
  * scenario for each row, on a real WAL in the simulated disk. */
-#include <check.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/log/log.h"
 #include "raft/log/wal_internal.h"
 #include "tests/unit/support/crash/wal_model.h"
+#include "tests/unit/support/runner/test.h"
 
 #define RECEIPTS "/data/log/wal.receipts"
 #define SEGMENT "/data/apart"
@@ -31,8 +31,10 @@ static bool combination(unsigned n, struct write_facts *f)
     return n == 0;
 }
 
+TEST_CASE("wal_verdict", .timeout = 120);
+
 /* write_decide asserts that exactly one row matches. */
-START_TEST(test_verdict__all_facts_match_exactly_one_row)
+TEST(test_verdict__all_facts_match_exactly_one_row)
 {
     bool used[WRITE_RULES + 1] = {false};
     struct write_facts f;
@@ -47,9 +49,8 @@ START_TEST(test_verdict__all_facts_match_exactly_one_row)
         ck_assert_msg(used[rule], "row %d matches nothing", rule);
     }
 }
-END_TEST
 
-START_TEST(test_verdict__no_durable_write_is_discarded)
+TEST(test_verdict__no_durable_write_is_discarded)
 {
     struct write_facts f;
     for (unsigned n = 0; combination(n, &f); n++) {
@@ -67,7 +68,6 @@ START_TEST(test_verdict__no_durable_write_is_discarded)
         }
     }
 }
-END_TEST
 
 /* ---- writing and corrupting a WAL ---------------------------------------- */
 /* The receipt of a small flush has a copy, and that of a large one has none. */
@@ -367,32 +367,13 @@ static void check_scenario(const struct scenario *s, int row)
     model_end(&m);
 }
 
-START_TEST(test_verdict__row)
+TEST(test_verdict__row, 1, WRITE_RULES + 1)
 {
     check_scenario(&scenarios[_i], _i);
 }
-END_TEST
 
-START_TEST(test_verdict__a_valid_write_proves_the_one_before_it)
+TEST(test_verdict__a_valid_write_proves_the_one_before_it)
 {
     struct scenario s = {corrupt_flush_before_a_valid_one, false, REPORTED};
     check_scenario(&s, 10);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("wal_verdict");
-    TCase *tc = tcase_create("wal_verdict");
-    tcase_set_timeout(tc, 120);
-    tcase_add_test(tc, test_verdict__all_facts_match_exactly_one_row);
-    tcase_add_test(tc, test_verdict__no_durable_write_is_discarded);
-    tcase_add_loop_test(tc, test_verdict__row, 1, WRITE_RULES + 1);
-    tcase_add_test(tc, test_verdict__a_valid_write_proves_the_one_before_it);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

@@ -1,12 +1,14 @@
 /* registry/avro. tests/integration/registry/test_avro_oracle.py compares it
  * with other implementations; this covers references, messages and limits. */
-#include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "registry/avro/avro.h"
 #include "registry/format/json_tree.h"
 #include "registry/limits.h"
+#include "tests/unit/support/runner/test.h"
+
+#define COUNT(array) ((int)(sizeof(array) / sizeof *(array)))
 
 /* Texts in this file have ' in place of ". */
 #define RECORD(name, fields) \
@@ -103,8 +105,11 @@ static const char *repeat(const char *before, const char *item, int n,
     return take_text();
 }
 
+TEST_CASE("avro", .teardown = clean_up);
+
 /* ---- parsing and printing ------------------------------------------------ */
-START_TEST(test_avro__reads_files_as_people_save_them)
+
+TEST(test_avro__reads_files_as_people_save_them)
 {
     ck_assert_str_eq(
         print(parse(JSON_IN_BOM "/* a\r\n b */\r\n{'type': // c\r\n"
@@ -115,10 +120,9 @@ START_TEST(test_avro__reads_files_as_people_save_them)
                      "Line 3: the type \"Strin\" is not defined. Define it, or "
                      "add a reference to a schema that defines it.");
 }
-END_TEST
 
 /* Redpanda #4297 */
-START_TEST(test_avro__rejects_an_enum_that_is_defined_twice)
+TEST(test_avro__rejects_an_enum_that_is_defined_twice)
 {
     const char *text = RECORD(
         "R", FIELD("a", ENUM("E", "'A'")) ",\n" FIELD("b", ENUM("E", "'A'")));
@@ -127,10 +131,9 @@ START_TEST(test_avro__rejects_an_enum_that_is_defined_twice)
     CONTAINS(print(parse_with(text, false, NULL), SCHEMA_STYLE_STORED),
              FIELD("b", "'E'"));
 }
-END_TEST
 
 /* Redpanda #7609, and the sorted keys that Karapace stores. */
-START_TEST(test_avro__identity_ignores_only_the_spelling)
+TEST(test_avro__identity_ignores_only_the_spelling)
 {
     const char *stored =
         "{'type':'enum','name':'E','namespace':'n','symbols':"
@@ -150,9 +153,8 @@ START_TEST(test_avro__identity_ignores_only_the_spelling)
         print(parse(RECORD("R", FIELD("a", "'int','doc':''"))),
               SCHEMA_STYLE_IDENTITY));
 }
-END_TEST
 
-START_TEST(test_avro__loads_stored_schemas_that_are_invalid)
+TEST(test_avro__loads_stored_schemas_that_are_invalid, 0, 5)
 {
     static const char *const texts[] = {
         RECORD("a-b", FIELD("1", "'int'")),
@@ -166,9 +168,8 @@ START_TEST(test_avro__loads_stored_schemas_that_are_invalid)
         print(parse_with(texts[_i], false, NULL), SCHEMA_STYLE_STORED);
     ck_assert_ptr_nonnull(parse_with(stored, false, NULL));
 }
-END_TEST
 
-START_TEST(test_avro__resolves_references)
+TEST(test_avro__resolves_references)
 {
     const char *user = RECORD("U", FIELD("m", "'M'") "," FIELD("e", "'E'"));
     const char *inlined = RECORD(
@@ -194,9 +195,8 @@ START_TEST(test_avro__resolves_references)
     ck_assert_ptr_null(parse_with(ENUM("E", "'B'"), true, IMPORTS(m)));
     CONTAINS(error, "a reference defines the type E differently");
 }
-END_TEST
 
-START_TEST(test_avro__bounds_schemas)
+TEST(test_avro__bounds_schemas)
 {
     const char *link = RECORD("R#", FIELD("a", "['null','R+']")) ",";
     (void)parse(repeat("[", link, 127, RECORD("R127", "") "]"));
@@ -218,10 +218,9 @@ START_TEST(test_avro__bounds_schemas)
     CONTAINS(rejection(RECORD("R", FIELD("a", "'R','default':{}"))),
              "not a valid record R");
 }
-END_TEST
 
 /* The enum hides the record X, inside which the chain would be shallow. */
-START_TEST(test_avro__bounds_stored_schemas_whose_references_conflict)
+TEST(test_avro__bounds_stored_schemas_whose_references_conflict)
 {
     const char *chain =
         repeat("{'type':'record','name':'X','fields':[",
@@ -234,7 +233,6 @@ START_TEST(test_avro__bounds_stored_schemas_whose_references_conflict)
                                   IMPORTS(parse(ENUM("X", "'A'")), y)));
     CONTAINS(error, "nested more than 128 levels");
 }
-END_TEST
 
 /* ---- comparing ----------------------------------------------------------- */
 static const struct schema_findings *check(const char *reader,
@@ -247,7 +245,7 @@ static const struct schema_findings *check(const char *reader,
     return findings;
 }
 
-START_TEST(test_avro__a_finding_names_the_field_the_rule_and_the_remedy)
+TEST(test_avro__a_finding_names_the_field_the_rule_and_the_remedy)
 {
 #define ORDER(fields) \
     RECORD("Order", FIELD("to", "['null'," RECORD("C", fields) "]"))
@@ -264,7 +262,6 @@ START_TEST(test_avro__a_finding_names_the_field_the_rule_and_the_remedy)
     CONTAINS(f->items->message, "no default in the old schema");
     CONTAINS(f->items->remedy, "Keep the field");
 }
-END_TEST
 
 static const struct {
     const char *reader, *writer, *rule, *path;
@@ -285,7 +282,7 @@ static const struct {
      "LOGICAL_TYPE_CHANGED", "bytes"},
 };
 
-START_TEST(test_avro__rules)
+TEST(test_avro__rules, 0, COUNT(rules))
 {
     const struct schema_findings *f =
         check(rules[_i].reader, rules[_i].writer, false);
@@ -295,9 +292,8 @@ START_TEST(test_avro__rules)
     ck_assert(f->incompatible ==
               (strcmp(rules[_i].rule, "LOGICAL_TYPE_CHANGED") != 0));
 }
-END_TEST
 
-START_TEST(test_avro__bounds_comparisons)
+TEST(test_avro__bounds_comparisons)
 {
     const char *event = RECORD("R#", FIELD("a", "'int'")) ",";
     const char *events = repeat("[", event, 1000, "'null']");
@@ -316,7 +312,6 @@ START_TEST(test_avro__bounds_comparisons)
               RECORD("R", ""), false);
     ck_assert(f->incompatible && f->n == SCHEMA_FINDINGS_MAX);
 }
-END_TEST
 
 /* ---- records ------------------------------------------------------------- */
 /* These return the result, or the error. */
@@ -372,13 +367,12 @@ static const struct example both_ways[] = {
      "{'int':1}"},
 };
 
-START_TEST(test_avro__decodes_and_encodes)
+TEST(test_avro__decodes_and_encodes, 0, COUNT(both_ways))
 {
     struct example e = both_ways[_i];
     ck_assert_str_eq(decode(e.schema, e.hex), e.json);
     ck_assert_str_eq(encode(e.schema, e.json), e.hex);
 }
-END_TEST
 
 static const struct example only_encoded[] = {
     {LIST, "02 00", "{'next':{'L':{'next':null}}}"},
@@ -410,12 +404,11 @@ static const struct example only_encoded[] = {
      "Cannot encode union: the value matches no branch of the union.", "true"},
 };
 
-START_TEST(test_avro__encodes)
+TEST(test_avro__encodes, 0, COUNT(only_encoded))
 {
     struct example e = only_encoded[_i];
     ck_assert_str_eq(encode(e.schema, e.json), e.hex);
 }
-END_TEST
 
 static const struct example only_decoded[] = {
     {"{'type':'map','values':'int'}", "01 06 02 61 02 00", "{'a':1}"},
@@ -432,52 +425,17 @@ static const struct example only_decoded[] = {
     {ENUM("E", "'A'"), "01", "an enum's index is out of range"},
 };
 
-START_TEST(test_avro__decodes)
+TEST(test_avro__decodes, 0, COUNT(only_decoded))
 {
     const char *result = decode(only_decoded[_i].schema, only_decoded[_i].hex);
     CONTAINS(result, only_decoded[_i].json);
 }
-END_TEST
 
-START_TEST(test_avro__bounds_the_search_for_branches)
+TEST(test_avro__bounds_the_search_for_branches)
 {
     const char *schema = RECORD(
         "A", FIELD("a", "['A'," RECORD("B", FIELD("a", "['A','B']")) "]"));
     const char *value = repeat(repeat("", "{'a':", 100, "1"), "}", 100, "");
     ck_assert_str_eq(encode(schema, value),
                      "The value takes too many steps to encode.");
-}
-END_TEST
-
-#define COUNT(array) ((int)(sizeof(array) / sizeof *(array)))
-
-int main(void)
-{
-    Suite *suite = suite_create("avro");
-    TCase *tc = tcase_create("avro");
-    tcase_add_checked_fixture(tc, NULL, clean_up);
-    tcase_add_test(tc, test_avro__reads_files_as_people_save_them);
-    tcase_add_test(tc, test_avro__rejects_an_enum_that_is_defined_twice);
-    tcase_add_test(tc, test_avro__identity_ignores_only_the_spelling);
-    tcase_add_loop_test(tc, test_avro__loads_stored_schemas_that_are_invalid, 0,
-                        5);
-    tcase_add_test(tc, test_avro__resolves_references);
-    tcase_add_test(tc, test_avro__bounds_schemas);
-    tcase_add_test(tc,
-                   test_avro__bounds_stored_schemas_whose_references_conflict);
-    tcase_add_test(
-        tc, test_avro__a_finding_names_the_field_the_rule_and_the_remedy);
-    tcase_add_loop_test(tc, test_avro__rules, 0, COUNT(rules));
-    tcase_add_test(tc, test_avro__bounds_comparisons);
-    tcase_add_loop_test(tc, test_avro__decodes_and_encodes, 0,
-                        COUNT(both_ways));
-    tcase_add_loop_test(tc, test_avro__encodes, 0, COUNT(only_encoded));
-    tcase_add_loop_test(tc, test_avro__decodes, 0, COUNT(only_decoded));
-    tcase_add_test(tc, test_avro__bounds_the_search_for_branches);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

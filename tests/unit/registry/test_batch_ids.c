@@ -5,6 +5,7 @@
 #include "registry/decode/framing.h"
 #include "registry/validate/batch_ids.h"
 #include "tests/unit/registry/store_world.h"
+#include "tests/unit/support/runner/test.h"
 
 static const struct wire_bytes none = {NULL, -1};
 static struct batch_builder builder;
@@ -74,7 +75,9 @@ static bool accepts(struct wire_bytes value)
 #define EXPECT_MESSAGE(text) \
     ck_assert_msg(strstr(verdict.message, text), "%s", verdict.message)
 
-START_TEST(test_topic__names_each_wrong_record)
+TEST_CASE("batch_ids", .timeout = 60, .setup = setup, .teardown = teardown);
+
+TEST(test_topic__names_each_wrong_record, CODEC_NONE, CODEC_ZSTD + 1)
 {
     int own = post("t-value", body(1)), other = post("u-value", body(2));
     const int32_t ids[] = {own, other, other, own, 99, other};
@@ -94,9 +97,8 @@ START_TEST(test_topic__names_each_wrong_record)
     ck_assert_mem_eq(verdict.bad_records, ((int32_t[]){1, 2, 4, 5}), 16);
     ck_assert_int_eq(verdict.n_described, 2);
 }
-END_TEST
 
-START_TEST(test_topic__keys_have_their_own_subject)
+TEST(test_topic__keys_have_their_own_subject)
 {
     int key = post("t-key", body(1)), value = post("t-value", body(2));
     rules.key = SUBJECT_OF_TOPIC;
@@ -107,9 +109,8 @@ START_TEST(test_topic__keys_have_their_own_subject)
     ck_assert(!check(finish()));
     EXPECT_MESSAGE("'t-key'");
 }
-END_TEST
 
-START_TEST(test_topic__no_id_is_final)
+TEST(test_topic__no_id_is_final)
 {
     add(none, quoted("plain text"));
     add(none, quoted(""));
@@ -117,7 +118,6 @@ START_TEST(test_topic__no_id_is_final)
     ck_assert_int_eq(verdict.n_bad_records, 2);
     EXPECT_MESSAGE("has no schema id");
 }
-END_TEST
 
 static bool accepts_guid_of(const char *subject, int32_t version)
 {
@@ -131,7 +131,7 @@ static bool accepts_guid_of(const char *subject, int32_t version)
     return verdict.error == KAFKA_NONE;
 }
 
-START_TEST(test_topic__guids_deletes_contexts_and_aliases)
+TEST(test_topic__guids_deletes_contexts_and_aliases)
 {
     post("a-value", body(1));
     int id = post("t-value", body(1));
@@ -149,9 +149,9 @@ START_TEST(test_topic__guids_deletes_contexts_and_aliases)
            "{'alias':'u-value'}");
     ck_assert(accepts(framed(id + 1)));
 }
-END_TEST
 
-START_TEST(test_record__needs_the_subject_of_its_name)
+TEST(test_record__needs_the_subject_of_its_name, SUBJECT_OF_RECORD,
+     SUBJECT_OF_TOPIC_AND_RECORD + 1)
 {
     const char *prefix = _i == SUBJECT_OF_RECORD ? "" : "t-";
     int named = post(TEXT("%sR", prefix), body(1));
@@ -172,9 +172,8 @@ START_TEST(test_record__needs_the_subject_of_its_name)
     ck_assert(verdict.n_bad_records == 1 && verdict.bad_records[0] == 1);
     EXPECT_MESSAGE("p.A'");
 }
-END_TEST
 
-START_TEST(test_limits__schemas_and_record_errors)
+TEST(test_limits__schemas_and_record_errors)
 {
     for (int i = 0; i <= LIMIT_RECORD_ERRORS; i++) {
         add(none, framed(99));
@@ -189,10 +188,9 @@ START_TEST(test_limits__schemas_and_record_errors)
     ck_assert(check(finish()));
     ck_assert_int_eq(verdict.error, KAFKA_MESSAGE_TOO_LARGE);
 }
-END_TEST
 
 /* Whatever passes the check unread, the partition rejects. */
-START_TEST(test_bytes__a_wrong_id_is_never_written)
+TEST(test_bytes__a_wrong_id_is_never_written, CODEC_NONE, CODEC_ZSTD + 1)
 {
     const struct batch_limits limits = {.max_message_bytes = INT32_MAX,
                                         .segment_bytes = INT32_MAX,
@@ -220,29 +218,4 @@ START_TEST(test_bytes__a_wrong_id_is_never_written)
         mem_free(partition.bad_records);
     }
     buffer_free(&window);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("batch_ids");
-    TCase *c = tcase_create("batch_ids");
-    tcase_add_checked_fixture(c, setup, teardown);
-    tcase_set_timeout(c, 60);
-    tcase_add_loop_test(c, test_topic__names_each_wrong_record, CODEC_NONE,
-                        CODEC_ZSTD + 1);
-    tcase_add_test(c, test_topic__keys_have_their_own_subject);
-    tcase_add_test(c, test_topic__no_id_is_final);
-    tcase_add_test(c, test_topic__guids_deletes_contexts_and_aliases);
-    tcase_add_loop_test(c, test_record__needs_the_subject_of_its_name,
-                        SUBJECT_OF_RECORD, SUBJECT_OF_TOPIC_AND_RECORD + 1);
-    tcase_add_test(c, test_limits__schemas_and_record_errors);
-    tcase_add_loop_test(c, test_bytes__a_wrong_id_is_never_written, CODEC_NONE,
-                        CODEC_ZSTD + 1);
-    suite_add_tcase(suite, c);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed != 0;
 }

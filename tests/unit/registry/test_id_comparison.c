@@ -1,6 +1,7 @@
 /* Which schema ids keep their meaning between two registries. */
 #include "registry/copy/id_comparison.h"
 #include "tests/unit/registry/store_world.h"
+#include "tests/unit/support/runner/test.h"
 
 #define CENTS "{`type`:`fixed`,`name`:`Cents`,`size`:1}"
 #define SHELF "{`type`:`fixed`,`name`:`Cents`,`size`:2}"
@@ -59,7 +60,9 @@ static enum id_verdict verdict(int id)
     return verdict_as("t", id);
 }
 
-START_TEST(test_ids__are_compared_by_schema)
+TEST_CASE("id_comparison", .timeout = 60, .setup = setup, .teardown = teardown);
+
+TEST(test_ids__are_compared_by_schema)
 {
     put(source, "a", 1, "", CENTS);
     put(target, "other", 1, "'deleted':true,", CENTS);
@@ -73,9 +76,8 @@ START_TEST(test_ids__are_compared_by_schema)
     ck_assert_int_eq(verdict(4), ID_UNKNOWN);
     ck_assert_int_eq(verdict(5), ID_SAME);
 }
-END_TEST
 
-START_TEST(test_formatting__is_the_only_difference_allowed)
+TEST(test_formatting__is_the_only_difference_allowed)
 {
     const char *proto = "'schemaType':'PROTOBUF',";
     put(source, "a", 1, "", CENTS);
@@ -99,9 +101,8 @@ START_TEST(test_formatting__is_the_only_difference_allowed)
         ck_assert_int_eq(verdict(id), ID_DIFFERENT);
     }
 }
-END_TEST
 
-START_TEST(test_references__count_by_what_they_lead_to)
+TEST(test_references__count_by_what_they_lead_to)
 {
     put(source, "money", 1, "", CENTS);
     put(target, "money", 1, "", SHELF);
@@ -116,9 +117,8 @@ START_TEST(test_references__count_by_what_they_lead_to)
     put(target, "cycle", 6, refers_to("cycle"), ORDER);
     ck_assert_int_eq(verdict(6), ID_SAME);
 }
-END_TEST
 
-START_TEST(test_contexts__are_those_of_the_topics_subjects)
+TEST(test_contexts__are_those_of_the_topics_subjects)
 {
     put(source, "other-value", 1, "", SHELF);
     put(target, "other-value", 1, "", SHELF);
@@ -139,23 +139,4 @@ START_TEST(test_contexts__are_those_of_the_topics_subjects)
     put(source, ":.team:com.acme.B", 2, "", CENTS);
     put(target, ":.team:com.acme.B", 2, "", SHELF);
     ck_assert_int_eq(verdict(2), ID_DIFFERENT);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("id_comparison");
-    TCase *c = tcase_create("id_comparison");
-    tcase_add_checked_fixture(c, setup, teardown);
-    tcase_set_timeout(c, 60);
-    tcase_add_test(c, test_ids__are_compared_by_schema);
-    tcase_add_test(c, test_formatting__is_the_only_difference_allowed);
-    tcase_add_test(c, test_references__count_by_what_they_lead_to);
-    tcase_add_test(c, test_contexts__are_those_of_the_topics_subjects);
-    suite_add_tcase(suite, c);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed != 0;
 }

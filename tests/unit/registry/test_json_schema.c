@@ -1,5 +1,4 @@
 /* registry/json/. The schemas here are written with ' for ". */
-#include <check.h>
 #include <stdio.h>
 
 #include "registry/json/json_schema.h"
@@ -7,6 +6,7 @@
 #include "registry/json/uri.h"
 #include "registry/json/value.h"
 #include "registry/limits.h"
+#include "tests/unit/support/runner/test.h"
 
 #define COUNT(array) ((int)(sizeof(array) / sizeof *(array)))
 #define DRAFT_4 "'$schema':'http://json-schema.org/draft-04/schema#',"
@@ -93,8 +93,11 @@ static const char *compare(const struct parsed_schema *old,
     return text;
 }
 
+TEST_CASE("json_schema", .timeout = 60, .teardown = free_arena);
+
 /* ---- parsing and printing ------------------------------------------------ */
-START_TEST(test_json_schema__prints_files_as_people_save_them)
+
+TEST(test_json_schema__prints_files_as_people_save_them)
 {
     const char *file = JSON_IN_BOM
         "// An order\r\n{\r\n 'type': 'object',\r\n"
@@ -104,10 +107,9 @@ START_TEST(test_json_schema__prints_files_as_people_save_them)
     ck_assert_str_eq(print(file, SCHEMA_STYLE_NORMALIZED),
                      quoted("{'maxProperties':1.0e1,'type':'object'}"));
 }
-END_TEST
 
 /* Redpanda #7609 */
-START_TEST(test_json_schema__identity_ignores_key_order_and_spelling)
+TEST(test_json_schema__identity_ignores_key_order_and_spelling)
 {
     const char *one =
         print("{'title':'A','maximum':100}", SCHEMA_STYLE_IDENTITY);
@@ -116,7 +118,6 @@ START_TEST(test_json_schema__identity_ignores_key_order_and_spelling)
     ck_assert_str_ne(
         one, print("{'title':'B','maximum':100}", SCHEMA_STYLE_IDENTITY));
 }
-END_TEST
 
 static const struct {
     const char *schema, *error;
@@ -134,7 +135,7 @@ static const struct {
     {"{'not':{'$ref':'#/not'}}", "refers to itself"},
 };
 
-START_TEST(test_json_schema__invalid_schemas_load_only_if_stored)
+TEST(test_json_schema__invalid_schemas_load_only_if_stored, 0, COUNT(invalid))
 {
     ck_assert_ptr_null(try_parse(invalid[_i].schema, true, NULL));
     ck_assert_msg(strstr(error, invalid[_i].error) != NULL, "%s", error);
@@ -145,9 +146,8 @@ START_TEST(test_json_schema__invalid_schemas_load_only_if_stored)
         compare(stored, try_parse(invalid[_i].schema, false, NULL)), "");
     ck_assert_str_ne(compare(parse("{}"), stored), "");
 }
-END_TEST
 
-START_TEST(test_json_schema__resolves_uris_as_rfc_3986)
+TEST(test_json_schema__resolves_uris_as_rfc_3986)
 {
     static const char *const cases[][3] = {
         {"http://a/b/c/d?q", "g", "http://a/b/c/g"},
@@ -165,9 +165,8 @@ START_TEST(test_json_schema__resolves_uris_as_rfc_3986)
         ck_assert_msg(wire_str_is(uri, cases[i][2]), "%.*s", uri.n, uri.p);
     }
 }
-END_TEST
 
-START_TEST(test_json_schema__numbers_are_exact)
+TEST(test_json_schema__numbers_are_exact)
 {
     static const char *const ascending[] = {"-1e400",
                                             "-10",
@@ -196,7 +195,6 @@ START_TEST(test_json_schema__numbers_are_exact)
     ck_assert_int_eq(json_number_is_multiple("1e300", "1024"), JSON_YES);
     ck_assert_int_eq(json_number_is_multiple("1e300", "3"), JSON_NO);
 }
-END_TEST
 
 /* ---- compatibility ------------------------------------------------------- */
 /* From `loose` to `tight` breaks `rule`, and the way back is compatible. */
@@ -290,14 +288,14 @@ static const struct {
      "TYPE_NARROWED at $.v"},
 };
 
-START_TEST(test_json_schema__relaxing_is_compatible_and_tightening_is_not)
+TEST(test_json_schema__relaxing_is_compatible_and_tightening_is_not, 0,
+     COUNT(tightenings))
 {
     const struct parsed_schema *loose = parse(tightenings[_i].loose);
     const struct parsed_schema *tight = parse(tightenings[_i].tight);
     ck_assert_str_eq(compare(loose, tight), tightenings[_i].rule);
     ck_assert_str_eq(compare(tight, loose), "");
 }
-END_TEST
 
 static const struct {
     const char *old, *new, *findings;
@@ -340,14 +338,13 @@ static const struct {
      "PROPERTY_REMOVED_FROM_CLOSED_CONTENT_MODEL at $.q[][][][].z"},
 };
 
-START_TEST(test_json_schema__other_changes)
+TEST(test_json_schema__other_changes, 0, COUNT(changes))
 {
     ck_assert_str_eq(compare(parse(changes[_i].old), parse(changes[_i].new)),
                      changes[_i].findings);
 }
-END_TEST
 
-START_TEST(test_json_schema__wording_follows_the_direction)
+TEST(test_json_schema__wording_follows_the_direction)
 {
     const struct parsed_schema *five = parse("{'maxLength':5}");
     const struct parsed_schema *nine = parse("{'maxLength':9}");
@@ -358,9 +355,8 @@ START_TEST(test_json_schema__wording_follows_the_direction)
                             "schema has 'maxLength': 9."));
     ck_assert_str_eq(found.items[0].remedy, quoted("Keep 'maxLength': 5."));
 }
-END_TEST
 
-START_TEST(test_json_schema__follows_references_to_imports)
+TEST(test_json_schema__follows_references_to_imports, 0, 3)
 {
     static const char *const cases[][2] = {
         {"{'items':{'$ref':'money.json#/x/amount'}}", "money.json"},
@@ -379,7 +375,6 @@ START_TEST(test_json_schema__follows_references_to_imports)
     ck_assert_str_eq(compare(versions[0], versions[1]), "TYPE_NARROWED at $[]");
     ck_assert_str_eq(compare(versions[1], versions[0]), "");
 }
-END_TEST
 
 /* ---- limits -------------------------------------------------------------- */
 /* `n` definitions that each refer to the next one: twice, if there is a text
@@ -406,7 +401,7 @@ static const char *compare_chains(int n, const char *before,
                    parse(chain(n, before, between, after, "{'minimum':1}")));
 }
 
-START_TEST(test_json_schema__comparisons_are_bounded)
+TEST(test_json_schema__comparisons_are_bounded)
 {
     const char *too_complex = "SCHEMA_TOO_COMPLEX at $";
     ck_assert_str_eq(compare_chains(400, "{'properties':{'a':", ",'b':", "}}"),
@@ -416,9 +411,8 @@ START_TEST(test_json_schema__comparisons_are_bounded)
     ck_assert_ptr_null(
         try_parse(chain(5000, "{'not':", "", "}", "{}"), true, NULL));
 }
-END_TEST
 
-START_TEST(test_json_schema__regular_expressions_are_bounded)
+TEST(test_json_schema__regular_expressions_are_bounded)
 {
     struct buffer text = {0};
     ck_assert_str_ne(
@@ -433,10 +427,9 @@ START_TEST(test_json_schema__regular_expressions_are_bounded)
     ck_assert_ptr_null(try_parse(taken(&text), false, NULL));
     ck_assert_ptr_nonnull(strstr(error, "regular expressions"));
 }
-END_TEST
 
 /* No callout sees the characters that a failed repeat has read. */
-START_TEST(test_json_schema__failed_repeats_are_counted)
+TEST(test_json_schema__failed_repeats_are_counted)
 {
     const char *run = arena_printf(&arena, "%059999dx", 0);
     const struct json_regex *regex =
@@ -446,30 +439,6 @@ START_TEST(test_json_schema__failed_repeats_are_counted)
     ck_assert_int_eq(json_regex_search(regex, text, &budget), JSON_MAYBE);
     ck_assert(json_exhausted(&budget));
 }
-END_TEST
-
-/* Each reference parses a deeper part of one large constant as a schema. */
-START_TEST(test_json_schema__references_into_values_are_bounded)
-{
-    struct buffer text = {0};
-    const char *pointer = "#";
-    json_put(&text, "{'allOf':[{}");
-    for (int i = 0; i < 100; i++) {
-        pointer = arena_printf(&arena, "%s/const", pointer);
-        json_put(&text, arena_printf(&arena, ",{'$ref':'%s'}", pointer));
-    }
-    json_put(&text, "],'const':");
-    for (int i = 0; i < 100; i++) {
-        json_put(&text, "{'const':");
-    }
-    json_put(&text, arena_printf(&arena, "'%0500000d'", 0));
-    for (int i = 0; i <= 100; i++) {
-        json_put(&text, "}");
-    }
-    ck_assert_ptr_null(try_parse(taken(&text), true, NULL));
-    ck_assert_ptr_nonnull(strstr(error, "MiB"));
-}
-END_TEST
 
 /* ---- records ------------------------------------------------------------- */
 /* The payload, or the error. */
@@ -494,7 +463,7 @@ static const char *decode(const char *text, size_t max_size)
     return ok ? value : error;
 }
 
-START_TEST(test_json_schema__encodes_only_valid_documents)
+TEST(test_json_schema__encodes_only_valid_documents)
 {
     const char *order = "{'required':['id']," CLOSED
                         ",'properties':{'id':{},"
@@ -513,7 +482,28 @@ START_TEST(test_json_schema__encodes_only_valid_documents)
     ck_assert_str_eq(
         encode("{'not':{'pattern':'\\\\p{javaLowerCase}'}}", "'a'"), "\"a\"");
 }
-END_TEST
+
+/* Each reference parses a deeper part of one large constant as a schema. */
+TEST(test_json_schema__references_into_values_are_bounded)
+{
+    struct buffer text = {0};
+    const char *pointer = "#";
+    json_put(&text, "{'allOf':[{}");
+    for (int i = 0; i < 100; i++) {
+        pointer = arena_printf(&arena, "%s/const", pointer);
+        json_put(&text, arena_printf(&arena, ",{'$ref':'%s'}", pointer));
+    }
+    json_put(&text, "],'const':");
+    for (int i = 0; i < 100; i++) {
+        json_put(&text, "{'const':");
+    }
+    json_put(&text, arena_printf(&arena, "'%0500000d'", 0));
+    for (int i = 0; i <= 100; i++) {
+        json_put(&text, "}");
+    }
+    ck_assert_ptr_null(try_parse(taken(&text), true, NULL));
+    ck_assert_ptr_nonnull(strstr(error, "MiB"));
+}
 
 /* The pattern and the text are written as in JSON. */
 static const struct {
@@ -537,7 +527,7 @@ static const struct {
     {"^[[:x:]]$", "a]", false},
 };
 
-START_TEST(test_json_schema__patterns_follow_ecma_262)
+TEST(test_json_schema__patterns_follow_ecma_262, 0, COUNT(ecma_patterns))
 {
     const char *result = encode(
         arena_printf(&arena, "{'pattern':'%s'}", ecma_patterns[_i].pattern),
@@ -545,9 +535,8 @@ START_TEST(test_json_schema__patterns_follow_ecma_262)
     ck_assert_msg((result[0] == '"') == ecma_patterns[_i].matches, "%s",
                   result);
 }
-END_TEST
 
-START_TEST(test_json_schema__decodes_any_json)
+TEST(test_json_schema__decodes_any_json)
 {
     ck_assert_str_eq(decode("[1,\n 2]", 5), "[1,2]");
     ck_assert_ptr_nonnull(strstr(decode("[1,2]", 4), "larger than 4 bytes"));
@@ -556,42 +545,4 @@ START_TEST(test_json_schema__decodes_any_json)
     ck_assert_str_eq(json->record_name(parse("{'title':'Order'}"),
                                        (struct wire_bytes){0}, &arena),
                      "Order");
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("json_schema");
-    TCase *tc = tcase_create("json_schema");
-    tcase_set_timeout(tc, 60);
-    tcase_add_checked_fixture(tc, NULL, free_arena);
-    tcase_add_test(tc, test_json_schema__prints_files_as_people_save_them);
-    tcase_add_test(tc,
-                   test_json_schema__identity_ignores_key_order_and_spelling);
-    tcase_add_loop_test(tc,
-                        test_json_schema__invalid_schemas_load_only_if_stored,
-                        0, COUNT(invalid));
-    tcase_add_test(tc, test_json_schema__resolves_uris_as_rfc_3986);
-    tcase_add_test(tc, test_json_schema__numbers_are_exact);
-    tcase_add_loop_test(
-        tc, test_json_schema__relaxing_is_compatible_and_tightening_is_not, 0,
-        COUNT(tightenings));
-    tcase_add_loop_test(tc, test_json_schema__other_changes, 0, COUNT(changes));
-    tcase_add_test(tc, test_json_schema__wording_follows_the_direction);
-    tcase_add_loop_test(tc, test_json_schema__follows_references_to_imports, 0,
-                        3);
-    tcase_add_test(tc, test_json_schema__comparisons_are_bounded);
-    tcase_add_test(tc, test_json_schema__regular_expressions_are_bounded);
-    tcase_add_test(tc, test_json_schema__failed_repeats_are_counted);
-    tcase_add_test(tc, test_json_schema__encodes_only_valid_documents);
-    tcase_add_test(tc, test_json_schema__references_into_values_are_bounded);
-    tcase_add_loop_test(tc, test_json_schema__patterns_follow_ecma_262, 0,
-                        COUNT(ecma_patterns));
-    tcase_add_test(tc, test_json_schema__decodes_any_json);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

@@ -1,8 +1,7 @@
 /* registry/format/json_tree.h. */
-#include <check.h>
-
 #include "registry/format/json_tree.h"
 #include "registry/limits.h"
+#include "tests/unit/support/runner/test.h"
 
 static struct arena arena;
 
@@ -36,7 +35,9 @@ static const char *reprint(const char *text, bool sorted)
     return printed;
 }
 
-START_TEST(test_json_tree__accepts_files_as_people_save_them)
+TEST_CASE("json_tree", .teardown = free_arena);
+
+TEST(test_json_tree__accepts_files_as_people_save_them)
 {
     const char *text = JSON_IN_BOM
         "\r\n// a \"comment\r\n{/* b\r\n */\"k\": "
@@ -48,9 +49,8 @@ START_TEST(test_json_tree__accepts_files_as_people_save_them)
     ck_assert_str_eq(reprint("\"\\u0041\\/\\t\\u001f\\u0000\"", false),
                      "\"A/\\t\\u001F\\u0000\"");
 }
-END_TEST
 
-START_TEST(test_json_tree__keeps_the_last_of_equal_names)
+TEST(test_json_tree__keeps_the_last_of_equal_names)
 {
     const char *text = "{\"b\":1,\"c\":2,\"b\":3,\"a\":null,\"b\":[4]}";
     ck_assert_str_eq(reprint(text, false), "{\"b\":[4],\"c\":2,\"a\":null}");
@@ -59,9 +59,8 @@ START_TEST(test_json_tree__keeps_the_last_of_equal_names)
     ck_assert_ptr_null(json_tree_get(parse(text), "bb"));
     ck_assert_ptr_null(json_tree_get(parse("[1]"), ""));
 }
-END_TEST
 
-START_TEST(test_json_tree__errors_name_the_line)
+TEST(test_json_tree__errors_name_the_line)
 {
     char deep[LIMIT_SCHEMA_JSON_DEPTH + 2] = {0};
     memset(deep, '[', sizeof deep - 1);
@@ -71,21 +70,4 @@ START_TEST(test_json_tree__errors_name_the_line)
                      "Invalid JSON at line 1, column 1: unexpected end.");
     ck_assert_ptr_nonnull(strstr(error_of("\"a\\"), "unexpected end"));
     ck_assert_ptr_nonnull(strstr(error_of(deep), "more than 512 levels"));
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("json_tree");
-    TCase *tc = tcase_create("json_tree");
-    tcase_add_checked_fixture(tc, NULL, free_arena);
-    tcase_add_test(tc, test_json_tree__accepts_files_as_people_save_them);
-    tcase_add_test(tc, test_json_tree__keeps_the_last_of_equal_names);
-    tcase_add_test(tc, test_json_tree__errors_name_the_line);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

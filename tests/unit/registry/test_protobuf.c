@@ -1,11 +1,10 @@
 /* The Protobuf format: what protoc and Python cannot judge, such as
  * compatibility, limits, error messages and other registries' schemas. */
-#include <check.h>
-
 #include "base/mem.h"
 #include "registry/format/json_tree.h"
 #include "registry/limits.h"
 #include "registry/protobuf/protobuf.h"
+#include "tests/unit/support/runner/test.h"
 
 #define COUNT(array) ((int)(sizeof(array) / sizeof *(array)))
 #define P3 "syntax = 'proto3';"
@@ -91,8 +90,11 @@ static const char *repeat(const char *before, const char *item, int count)
     return take(&text);
 }
 
+TEST_CASE("protobuf", .timeout = 120, .teardown = free_arena);
+
 /* ---- parsing and printing ------------------------------------------------ */
-START_TEST(test_protobuf__stores_a_file_as_people_save_it)
+
+TEST(test_protobuf__stores_a_file_as_people_save_it)
 {
     schema saved = parse(JSON_IN_BOM
                          "// Orders.\r\nsyntax = 'proto3';\r\npackage shop;\r\n"
@@ -111,10 +113,9 @@ START_TEST(test_protobuf__stores_a_file_as_people_save_it)
                      "  message Line {\n  }\n\n"
                      "  map<string, .shop.Order.Line> lines = 2;\n}\n");
 }
-END_TEST
 
 /* Apicurio #2440 and #5790. */
-START_TEST(test_protobuf__text_and_descriptor_share_an_identity)
+TEST(test_protobuf__text_and_descriptor_share_an_identity)
 {
     schema money = parse(P3 "package lib; message Money { int64 cents = 1; }");
     schema text = parse_with(
@@ -129,7 +130,6 @@ START_TEST(test_protobuf__text_and_descriptor_share_an_identity)
     ck_assert(same_identity(
         text, parse_with(print(descriptor, SCHEMA_STYLE_STORED), money)));
 }
-END_TEST
 
 static const struct {
     const char *a, *b;
@@ -165,15 +165,14 @@ static const struct {
      "option (confluent.file_meta).doc = 'b';", false},
 };
 
-START_TEST(test_protobuf__identity)
+TEST(test_protobuf__identity, 0, COUNT(identities))
 {
     schema a = parse(arena_printf(&arena, P3 "%s", identities[_i].a));
     schema b = parse(arena_printf(&arena, P3 "%s", identities[_i].b));
     ck_assert(same_identity(a, b) == identities[_i].same);
 }
-END_TEST
 
-START_TEST(test_protobuf__accepts_the_schemas_of_kafka_connect)
+TEST(test_protobuf__accepts_the_schemas_of_kafka_connect)
 {
     schema text = parse(P3
                         "package io.confluent.ksql; message M {"
@@ -183,9 +182,8 @@ START_TEST(test_protobuf__accepts_the_schemas_of_kafka_connect)
                     "[(confluent.field_meta) = { params: [{ value: \"int8\"");
     ck_assert(same_identity(text, parse(print(text, SCHEMA_STYLE_SERIALIZED))));
 }
-END_TEST
 
-START_TEST(test_protobuf__keeps_the_order_of_map_entries)
+TEST(test_protobuf__keeps_the_order_of_map_entries)
 {
     schema text = parse(
         P3
@@ -196,7 +194,6 @@ START_TEST(test_protobuf__keeps_the_order_of_map_entries)
     ck_assert(same_identity(text, parse(print(text, SCHEMA_STYLE_STORED))));
     ck_assert(same_identity(text, parse(print(text, SCHEMA_STYLE_NORMALIZED))));
 }
-END_TEST
 
 static const char *const only_stored[] = {
     "import 'gogo.proto'; option (gogoproto.all) = { a: [1] };",
@@ -206,7 +203,7 @@ static const char *const only_stored[] = {
     P3 "enum A { X = 1; } enum B { X = 0; }",
 };
 
-START_TEST(test_protobuf__loads_what_other_registries_accepted)
+TEST(test_protobuf__loads_what_other_registries_accepted, 0, COUNT(only_stored))
 {
     ck_assert_ptr_null(try_parse(only_stored[_i], NULL, true));
     schema stored = try_parse(only_stored[_i], NULL, false);
@@ -214,7 +211,6 @@ START_TEST(test_protobuf__loads_what_other_registries_accepted)
     ck_assert(same_identity(
         stored, try_parse(print(stored, SCHEMA_STYLE_STORED), NULL, false)));
 }
-END_TEST
 
 static const char *const rejections[][2] = {
     {" \n", "The schema is empty."},
@@ -236,12 +232,11 @@ static const char *const rejections[][2] = {
     {"message M { int32 a = 1; }", "start the file with syntax = \"proto3\""},
 };
 
-START_TEST(test_protobuf__says_what_is_wrong)
+TEST(test_protobuf__says_what_is_wrong, 0, COUNT(rejections))
 {
     ck_assert_ptr_null(try_parse(rejections[_i][0], NULL, true));
     ASSERT_CONTAINS(error, rejections[_i][1]);
 }
-END_TEST
 
 static const struct {
     const char *before, *item;
@@ -259,7 +254,7 @@ static const struct {
      "too many"},
 };
 
-START_TEST(test_protobuf__limits)
+TEST(test_protobuf__limits, 0, COUNT(excesses))
 {
     const char *text = arena_printf(
         &arena, "%s%s",
@@ -268,9 +263,8 @@ START_TEST(test_protobuf__limits)
     ck_assert_ptr_null(try_parse(text, NULL, false));
     ASSERT_CONTAINS(error, excesses[_i].error);
 }
-END_TEST
 
-START_TEST(test_protobuf__rejects_what_is_too_large_once_printed)
+TEST(test_protobuf__rejects_what_is_too_large_once_printed)
 {
     const char *text = repeat(repeat("message M {", "\n//", 200000),
                               "\noptional bool b = 1; }", 1);
@@ -278,7 +272,6 @@ START_TEST(test_protobuf__rejects_what_is_too_large_once_printed)
     ck_assert_ptr_null(try_parse(text, NULL, true));
     ASSERT_CONTAINS(error, "stored form");
 }
-END_TEST
 
 /* ---- compatibility ------------------------------------------------------- */
 static struct schema_findings check(schema reader, schema writer, bool forward)
@@ -336,7 +329,7 @@ static const char *const changes[][3] = {
      "FIELD_MOVED_TO_EXISTING_ONEOF"},
 };
 
-START_TEST(test_protobuf__compatibility)
+TEST(test_protobuf__compatibility, 0, COUNT(changes))
 {
     const char *rule = changes[_i][2];
     struct schema_findings findings =
@@ -346,9 +339,8 @@ START_TEST(test_protobuf__compatibility)
     ck_assert_int_eq(findings.n, rule != NULL);
     ck_assert(findings.incompatible == (rule != NULL));
 }
-END_TEST
 
-START_TEST(test_protobuf__findings_follow_the_direction)
+TEST(test_protobuf__findings_follow_the_direction)
 {
     schema old = parse(M2("")), new = parse(M2("required bool a = 1;"));
     struct schema_finding backward = check(new, old, false).items[0];
@@ -364,9 +356,8 @@ START_TEST(test_protobuf__findings_follow_the_direction)
         parse(M3("string a = 1;")), parse(M3("repeated string a = 1;")), false);
     ck_assert(!lossy.incompatible && lossy.n == 1 && lossy.items[0].warning);
 }
-END_TEST
 
-START_TEST(test_protobuf__compares_referenced_messages)
+TEST(test_protobuf__compares_referenced_messages)
 {
     const char *text = P3 "import 'lib.proto'; message M { Node n = 1; }";
     schema old = parse_with(
@@ -381,7 +372,6 @@ START_TEST(test_protobuf__compares_referenced_messages)
     ck_assert_int_eq(findings.n, 1);
     ck_assert_str_eq(findings.items[0].path, "Node.id");
 }
-END_TEST
 
 /* ---- records ------------------------------------------------------------- */
 static const char *const record_schema = P3
@@ -418,7 +408,7 @@ static const char *encode_and_decode(const char *message, const char *json)
     return result;
 }
 
-START_TEST(test_protobuf__message_paths)
+TEST(test_protobuf__message_paths)
 {
     schema parsed = parse(record_schema);
     ck_assert_str_eq(protobuf_format.record_name(parsed, BYTES(""), &arena),
@@ -439,7 +429,6 @@ START_TEST(test_protobuf__message_paths)
     ASSERT_CONTAINS(encode_and_decode("google.protobuf.Any", "{}"),
                     "has no message");
 }
-END_TEST
 
 static const char *const values[][2] = {
     {"{\"n\":[1e3,\"-2\",3.0],\"u\":0,\"m\":null}",
@@ -463,14 +452,13 @@ static const char *const values[][2] = {
     {"[]", "The value of shop.M must be an object."},
 };
 
-START_TEST(test_protobuf__encodes_json)
+TEST(test_protobuf__encodes_json, 0, COUNT(values))
 {
     const char *result = encode_and_decode(NULL, values[_i][0]);
     ASSERT_CONTAINS(result, values[_i][1]);
 }
-END_TEST
 
-START_TEST(test_protobuf__records_are_bounded)
+TEST(test_protobuf__records_are_bounded)
 {
     static uint8_t payload[3000000];
     ck_assert_str_eq(decode(BYTES("\0\x30\7"), 7), "{\"u\":7}");
@@ -491,11 +479,10 @@ START_TEST(test_protobuf__records_are_bounded)
         NULL, repeat(repeat(repeat("", "{\"m\":", 200), "{}", 1), "}", 200));
     ASSERT_CONTAINS(result, "nested more than 128");
 }
-END_TEST
 
 /* An entry with an unknown enum value is added to the map, and dropped again.
  */
-START_TEST(test_protobuf__dropped_map_entries_take_little_memory)
+TEST(test_protobuf__dropped_map_entries_take_little_memory)
 {
     enum { KEPT = 1 << 14, DROPPED = 4000 };
     static uint8_t payload[1 + 2 * KEPT + 4 * DROPPED];
@@ -520,37 +507,4 @@ START_TEST(test_protobuf__dropped_map_entries_take_little_memory)
     ck_assert_uint_lt(mem_arena_allocations(memory), DROPPED / 4);
     free_arena();
     mem_arena_drop(memory);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("protobuf");
-    TCase *tc = tcase_create("protobuf");
-    tcase_set_timeout(tc, 120);
-    tcase_add_checked_fixture(tc, NULL, free_arena);
-    tcase_add_test(tc, test_protobuf__stores_a_file_as_people_save_it);
-    tcase_add_test(tc, test_protobuf__text_and_descriptor_share_an_identity);
-    tcase_add_loop_test(tc, test_protobuf__identity, 0, COUNT(identities));
-    tcase_add_test(tc, test_protobuf__accepts_the_schemas_of_kafka_connect);
-    tcase_add_test(tc, test_protobuf__keeps_the_order_of_map_entries);
-    tcase_add_loop_test(tc, test_protobuf__loads_what_other_registries_accepted,
-                        0, COUNT(only_stored));
-    tcase_add_loop_test(tc, test_protobuf__says_what_is_wrong, 0,
-                        COUNT(rejections));
-    tcase_add_loop_test(tc, test_protobuf__limits, 0, COUNT(excesses));
-    tcase_add_test(tc, test_protobuf__rejects_what_is_too_large_once_printed);
-    tcase_add_loop_test(tc, test_protobuf__compatibility, 0, COUNT(changes));
-    tcase_add_test(tc, test_protobuf__findings_follow_the_direction);
-    tcase_add_test(tc, test_protobuf__compares_referenced_messages);
-    tcase_add_test(tc, test_protobuf__message_paths);
-    tcase_add_loop_test(tc, test_protobuf__encodes_json, 0, COUNT(values));
-    tcase_add_test(tc, test_protobuf__records_are_bounded);
-    tcase_add_test(tc, test_protobuf__dropped_map_entries_take_little_memory);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

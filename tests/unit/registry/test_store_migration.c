@@ -2,6 +2,7 @@
  * cluster with brokers of release 0.5.0 may store of them. */
 #include "registry/store/differences.h"
 #include "tests/unit/registry/store_world.h"
+#include "tests/unit/support/runner/test.h"
 
 #define COUNT(array) ((int)(sizeof(array) / sizeof *(array)))
 #define GLOBAL ":.__GLOBAL:"
@@ -77,16 +78,19 @@ static const struct {
     {"a", LEVEL("FORWARD_TRANSITIVE"), NULL, NULL, "FULL_TRANSITIVE"},
 };
 
-START_TEST(test_level__is_as_strict_as_confluents_and_the_last_releases)
+TEST_CASE("store_migration", .timeout = 120, .setup = world_open,
+          .teardown = world_close);
+
+TEST(test_level__is_as_strict_as_confluents_and_the_last_releases, 0,
+     COUNT(levels))
 {
     adopt_setting("CONFIG", GLOBAL, levels[_i].global);
     adopt_setting("CONFIG", "", levels[_i].top);
     adopt_setting("CONFIG", levels[_i].subject, levels[_i].own);
     ck_assert_str_eq(config_of(levels[_i].subject).level.p, levels[_i].level);
 }
-END_TEST
 
-START_TEST(test_level__of_the_global_context_loosens_once_it_is_set_here)
+TEST(test_level__of_the_global_context_loosens_once_it_is_set_here)
 {
     adopt_setting("CONFIG", GLOBAL,
                   "{'compatibilityLevel':'NONE','compatibilityGroup':'major'}");
@@ -98,9 +102,8 @@ START_TEST(test_level__of_the_global_context_loosens_once_it_is_set_here)
     ck_assert(!config_of(":.x:a").backward && config_of("a").group.n > 0);
     EXPECT(post(GLOBAL "a", body(1)), -42208);
 }
-END_TEST
 
-START_TEST(test_mode__of_the_global_context_is_inherited)
+TEST(test_mode__of_the_global_context_is_inherited)
 {
     adopt_setting("MODE", GLOBAL, "{'mode':'READONLY'}");
     EXPECT(post("a", body(1)), -42205);
@@ -111,9 +114,8 @@ START_TEST(test_mode__of_the_global_context_is_inherited)
     adopt_setting("MODE", "", "{'mode':'READONLY'}");
     EXPECT(post(":.x:a", body(1)), -42205);
 }
-END_TEST
 
-START_TEST(test_config__null_removes_a_setting)
+TEST(test_config__null_removes_a_setting)
 {
     configure("", "{'compatibility':'NONE'}");
     configure("a", "{'compatibility':'FULL','compatibilityGroup':'major'}");
@@ -122,10 +124,10 @@ START_TEST(test_config__null_removes_a_setting)
     configure("a", "{'compatibility':null}");
     ck_assert_str_eq(config_of("a").level.p, "NONE");
 }
-END_TEST
 
 /* ---- metadata and rules -------------------------------------------------- */
-START_TEST(test_annotations__of_the_configuration_are_merged)
+
+TEST(test_annotations__of_the_configuration_are_merged)
 {
     const char *sent = TEXT(
         "{%s,'metadata':{'properties':{'team':'own','tier':'own'}},"
@@ -150,7 +152,6 @@ START_TEST(test_annotations__of_the_configuration_are_merged)
     EXPECT(send_body(REGISTRY_SET_CONFIG, "a", "{'defaultMetadata':[]}"),
            REGISTRY_INVALID_CONFIG);
 }
-END_TEST
 
 /* ---- schemas ------------------------------------------------------------- */
 static const char *old_avro(const char *more_fields)
@@ -161,7 +162,7 @@ static const char *old_avro(const char *more_fields)
         more_fields);
 }
 
-START_TEST(test_avro__evolves_without_validation)
+TEST(test_avro__evolves_without_validation)
 {
     EXPECT(post("a", old_avro("")), -42201);
     CONTAINS(world.last.error.message, "validateNewSchemas");
@@ -171,9 +172,8 @@ START_TEST(test_avro__evolves_without_validation)
     EXPECT(post("a", old_avro(",{`name`:`note`,`type`:`int`}")), -42201);
     EXPECT(post("a", old_avro(",{`name`:`k-m`,`type`:`int`,`default`:0}")), 2);
 }
-END_TEST
 
-START_TEST(test_avro__a_name_may_be_in_an_object)
+TEST(test_avro__a_name_may_be_in_an_object)
 {
     static const char pair[] =
         "{'schema':'[{`type`:`fixed`,`name`:`Tag`,`size`:2},"
@@ -181,7 +181,6 @@ START_TEST(test_avro__a_name_may_be_in_an_object)
     EXPECT(post("a", TEXT(pair, "{`type`:`Tag`}")), 1);
     EXPECT(post("a", TEXT(pair, "`Tag`")), 1);
 }
-END_TEST
 
 static const char *const lax_protobuf[] = {
     "package pg-west.sales; message Row { .pg-west.sales.Row next = 1; }",
@@ -193,7 +192,7 @@ static const char *const lax_protobuf[] = {
     "message Row { enum A { NONE = 1; } enum B { NONE = 1; } }",
 };
 
-START_TEST(test_protobuf__accepts_what_confluent_accepts)
+TEST(test_protobuf__accepts_what_confluent_accepts, 0, COUNT(lax_protobuf))
 {
     const char *request = proto(lax_protobuf[_i]);
     EXPECT(post("a", request), 1);
@@ -211,7 +210,6 @@ START_TEST(test_protobuf__accepts_what_confluent_accepts)
            version_of("b", 1)->id + 1);
     (void)parsed("a");
 }
-END_TEST
 
 static const char *const bad_protobuf[][2] = {
     {"import `cash.proto`; message Row { Cash c = 1; }", "cash.proto"},
@@ -222,14 +220,13 @@ static const char *const bad_protobuf[][2] = {
     {"message Row { int32 a = 1x; }", "a field number"},
 };
 
-START_TEST(test_protobuf__rejects_what_no_client_can_use)
+TEST(test_protobuf__rejects_what_no_client_can_use, 0, COUNT(bad_protobuf))
 {
     EXPECT(post("a", proto(bad_protobuf[_i][0])), -42201);
     CONTAINS(world.last.error.message, bad_protobuf[_i][1]);
 }
-END_TEST
 
-START_TEST(test_protobuf__fields_with_one_json_name_stay_apart)
+TEST(test_protobuf__fields_with_one_json_name_stay_apart)
 {
     static const char text[] = "{'zip_4':'a','zip4':'b'}";
     EXPECT(post("a", proto("message R { string zip_4 = 1; string zip4 = 2; }")),
@@ -246,9 +243,8 @@ START_TEST(test_protobuf__fields_with_one_json_name_stay_apart)
     buffer_free(&bytes);
     buffer_free(&json);
 }
-END_TEST
 
-START_TEST(test_import__stores_an_unparsable_schema_only_by_force)
+TEST(test_import__stores_an_unparsable_schema_only_by_force)
 {
     struct registry_write write = {
         .operation = REGISTRY_REGISTER,
@@ -263,7 +259,6 @@ START_TEST(test_import__stores_an_unparsable_schema_only_by_force)
     ck_assert(wire_str_is(stored, "edition = \"2023\";"));
     EXPECT(post("b", "{'id':7,'schema':'{'}"), -42205);
 }
-END_TEST
 
 /* ---- upgrades ------------------------------------------------------------ */
 static enum registry_code send_mixed(enum registry_operation operation,
@@ -275,7 +270,7 @@ static enum registry_code send_mixed(enum registry_operation operation,
                                           .may_have_0_5 = true});
 }
 
-START_TEST(test_upgrade__stores_nothing_that_the_last_release_mishandles)
+TEST(test_upgrade__stores_nothing_that_the_last_release_mishandles)
 {
     const struct {
         enum registry_operation operation;
@@ -295,7 +290,6 @@ START_TEST(test_upgrade__stores_nothing_that_the_last_release_mishandles)
     EXPECT(send_mixed(REGISTRY_REGISTER, "a", proto(lax_protobuf[4])),
            REGISTRY_OK);
 }
-END_TEST
 
 /* ---- the report ---------------------------------------------------------- */
 static void note(void *arg, const struct registry_difference *d)
@@ -304,7 +298,7 @@ static void note(void *arg, const struct registry_difference *d)
     *list = TEXT("%s %d:%.*s", *list, (int)d->kind, REGISTRY_STR(d->scope));
 }
 
-START_TEST(test_differences__are_listed)
+TEST(test_differences__are_listed)
 {
     const char *const versions[][2] = {{"fine", body(1)},
                                        {"old", old_avro("")},
@@ -324,38 +318,4 @@ START_TEST(test_differences__are_listed)
                           DIFFERENCE_INHERITED, DIFFERENCE_NOT_EVOLVING,
                           DIFFERENCE_UNPARSABLE));
     EXPECT(post("fine", body(2)), 4);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("store_migration");
-    TCase *c = tcase_create("store_migration");
-    tcase_set_timeout(c, 120);
-    tcase_add_checked_fixture(c, world_open, world_close);
-    tcase_add_loop_test(
-        c, test_level__is_as_strict_as_confluents_and_the_last_releases, 0,
-        COUNT(levels));
-    tcase_add_test(
-        c, test_level__of_the_global_context_loosens_once_it_is_set_here);
-    tcase_add_test(c, test_mode__of_the_global_context_is_inherited);
-    tcase_add_test(c, test_config__null_removes_a_setting);
-    tcase_add_test(c, test_annotations__of_the_configuration_are_merged);
-    tcase_add_test(c, test_avro__evolves_without_validation);
-    tcase_add_test(c, test_avro__a_name_may_be_in_an_object);
-    tcase_add_loop_test(c, test_protobuf__accepts_what_confluent_accepts, 0,
-                        COUNT(lax_protobuf));
-    tcase_add_loop_test(c, test_protobuf__rejects_what_no_client_can_use, 0,
-                        COUNT(bad_protobuf));
-    tcase_add_test(c, test_protobuf__fields_with_one_json_name_stay_apart);
-    tcase_add_test(c, test_import__stores_an_unparsable_schema_only_by_force);
-    tcase_add_test(
-        c, test_upgrade__stores_nothing_that_the_last_release_mishandles);
-    tcase_add_test(c, test_differences__are_listed);
-    suite_add_tcase(s, c);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? 0 : 1;
 }

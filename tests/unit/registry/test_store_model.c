@@ -4,6 +4,7 @@
 #include "registry/store/settings.h"
 #include "registry/store/tree.h"
 #include "tests/unit/registry/store_world.h"
+#include "tests/unit/support/runner/test.h"
 
 static struct prng prng;
 
@@ -56,7 +57,10 @@ static void check_copy(const struct copy *c)
     ck_assert(equal && at == NULL && visited == n);
 }
 
-START_TEST(test_tree__copies_do_not_change)
+TEST_CASE("store_model", .timeout = 120, .setup = world_open,
+          .teardown = world_close);
+
+TEST(test_tree__copies_do_not_change)
 {
     static struct copy tree = {.tree.compare = compare_numbers}, copies[4];
     prng_seed(&prng, 1);
@@ -85,7 +89,6 @@ START_TEST(test_tree__copies_do_not_change)
         tree_free(&copies[i].tree);
     }
 }
-END_TEST
 
 /* ---- the registry -------------------------------------------------------- */
 #define SUBJECTS 4
@@ -220,7 +223,7 @@ static void check_state(void)
               stats->id_conflicts == 0);
 }
 
-START_TEST(test_registry__equals_its_model_after_compaction)
+TEST(test_registry__equals_its_model_after_compaction, 0, 12)
 {
     prng_seed(&prng, (uint64_t)_i);
     memset(&model, 0, sizeof model);
@@ -239,22 +242,4 @@ START_TEST(test_registry__equals_its_model_after_compaction)
         }
         check_state();
     }
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("store_model");
-    TCase *c = tcase_create("store_model");
-    tcase_set_timeout(c, 120);
-    tcase_add_checked_fixture(c, world_open, world_close);
-    tcase_add_test(c, test_tree__copies_do_not_change);
-    tcase_add_loop_test(c, test_registry__equals_its_model_after_compaction, 0,
-                        12);
-    suite_add_tcase(s, c);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? 0 : 1;
 }

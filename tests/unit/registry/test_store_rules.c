@@ -5,6 +5,7 @@
 #include "registry/store/state_impl.h"
 #include "registry/store/limits.h"
 #include "tests/unit/registry/store_world.h"
+#include "tests/unit/support/runner/test.h"
 
 #define EXPECT(actual, expected)                                               \
     do {                                                                       \
@@ -63,8 +64,12 @@ static const struct registry_stats *stats(void)
     return registry_state_stats(world.state);
 }
 
+TEST_CASE("store_rules", .timeout = 120, .setup = world_open,
+          .teardown = world_close);
+
 /* ---- ids and versions ---------------------------------------------------- */
-START_TEST(test_register__writes_confluents_record)
+
+TEST(test_register__writes_confluents_record)
 {
     EXPECT(post("a", "{'schema':'{ `type`: `string` }'}"), 1);
     expect_bytes(world.last.records[0].key, key("a", 1));
@@ -76,9 +81,8 @@ START_TEST(test_register__writes_confluents_record)
         strstr(TEXT("%.*s", REGISTRY_STR(world.last.response)),
                "095d71cf-1255-6b9d-5e33-0ad575b3df5d"));
 }
-END_TEST
 
-START_TEST(test_register__shares_ids_within_a_context)
+TEST(test_register__shares_ids_within_a_context)
 {
     EXPECT(post("a", body(1)), 1);
     EXPECT(post("a", body(2)), 2);
@@ -87,10 +91,9 @@ START_TEST(test_register__shares_ids_within_a_context)
     EXPECT(post("a", body(1)), 1);
     ck_assert(world.last.n_records == 0 && world.last.version == 1);
 }
-END_TEST
 
 /* Redpanda #7609 */
-START_TEST(test_register__finds_json_with_reordered_keys)
+TEST(test_register__finds_json_with_reordered_keys)
 {
     EXPECT(
         post("a",
@@ -101,9 +104,8 @@ START_TEST(test_register__finds_json_with_reordered_keys)
              "{'schemaType':'JSON','schema':'{`title`:`T`,`type`:`string`}'}"),
         1);
 }
-END_TEST
 
-START_TEST(test_register__never_gives_one_guid_to_two_schemas)
+TEST(test_register__never_gives_one_guid_to_two_schemas)
 {
     static const char text[] =
         "'schema':'{`type`:`array`,`items`:{`type`:`array`,`items`:[]}}'";
@@ -111,9 +113,8 @@ START_TEST(test_register__never_gives_one_guid_to_two_schemas)
     EXPECT(post("b", TEXT("{'schemaType':'JSON',%s}", text)), -42201);
     ck_assert_ptr_nonnull(strstr(world.last.error.message, "GUID"));
 }
-END_TEST
 
-START_TEST(test_register__rejects_bad_input)
+TEST(test_register__rejects_bad_input)
 {
     EXPECT(post("a", NULL), -42201);
     EXPECT(post("a", "{'schema':'{'}"), -42201);
@@ -135,9 +136,30 @@ START_TEST(test_register__rejects_bad_input)
     }
     ck_assert_int_eq(world.end, 0);
 }
-END_TEST
 
-START_TEST(test_compatibility__follows_the_level)
+/* Apicurio #2440 and #5790 */
+TEST(test_references__of_protobuf_text_and_descriptors)
+{
+    static const char request[] =
+        "{'schemaType':'PROTOBUF','schema':'%.*s','references':[%s%s]}";
+    static const char import[] = "{'name':'m.proto','subject':'m','version':1}";
+    struct wire_str text = WIRE_STR(
+        "syntax = `proto3`; import public `m.proto`; message P { M m = 1; }");
+    const char *why;
+    EXPECT(post("m", "{'schemaType':'PROTOBUF','schema':'message M {}'}"), 1);
+    EXPECT(post("p", TEXT(request, REGISTRY_STR(text), import, "")), 2);
+    text = registry_print(
+        registry_cache_parse(world.cache, world.state, version_of("p", 1),
+                             &world.arena, &why),
+        SCHEMA_STYLE_SERIALIZED, &world.arena);
+    /* Confluent's Go client names a public import twice. */
+    EXPECT(post("p",
+                TEXT(request, REGISTRY_STR(text), import, TEXT(",%s", import))),
+           2);
+    EXPECT(post("p", body(1)), -409);
+}
+
+TEST(test_compatibility__follows_the_level)
 {
     static const char optional[] =
         "{'schema':'{`type`:`record`,`name`:`R`,`fields`:[{`name`:`x`,"
@@ -155,9 +177,8 @@ START_TEST(test_compatibility__follows_the_level)
     EXPECT(drop("a", 3, false), REGISTRY_OK);
     EXPECT(post("a", body(2)), 4);
 }
-END_TEST
 
-START_TEST(test_metadata__is_inherited_and_groups_versions)
+TEST(test_metadata__is_inherited_and_groups_versions)
 {
     configure("a", "{'compatibilityGroup':'major'}");
     EXPECT(post("a", TEXT("{%s,'metadata':{'properties':{'major':'1',"
@@ -179,9 +200,8 @@ START_TEST(test_metadata__is_inherited_and_groups_versions)
     EXPECT(post("a", "{" BREAKING ",'metadata':{'properties':{'major':'2'}}}"),
            3);
 }
-END_TEST
 
-START_TEST(test_guid__covers_references_metadata_and_rules)
+TEST(test_guid__covers_references_metadata_and_rules)
 {
     append(key("a", 1),
            "{'id':1,'schema':'T','references':[{'name':'n','subject':'s',"
@@ -194,11 +214,11 @@ START_TEST(test_guid__covers_references_metadata_and_rules)
         WIRE_STR("b8430de8-2b67-2b80-535b-4dd557efbd98"), &guid));
     ck_assert_ptr_nonnull(registry_next_of_guid(world.state, &guid, NULL));
 }
-END_TEST
 
 /* ---- references ---------------------------------------------------------- */
+
 /* Apicurio #3203 */
-START_TEST(test_references__are_part_of_the_identity)
+TEST(test_references__are_part_of_the_identity)
 {
     configure("", "{'compatibility':'NONE'}");
     EXPECT(post("money", "{" MONEY "}"), 1);
@@ -214,32 +234,8 @@ START_TEST(test_references__are_part_of_the_identity)
                 "`type`:{`type`:`fixed`,`name`:`Money`,`size`:8}}]}'}"),
            3);
 }
-END_TEST
 
-/* Apicurio #2440 and #5790 */
-START_TEST(test_references__of_protobuf_text_and_descriptors)
-{
-    static const char request[] =
-        "{'schemaType':'PROTOBUF','schema':'%.*s','references':[%s%s]}";
-    static const char import[] = "{'name':'m.proto','subject':'m','version':1}";
-    struct wire_str text = WIRE_STR(
-        "syntax = `proto3`; import public `m.proto`; message P { M m = 1; }");
-    const char *why;
-    EXPECT(post("m", "{'schemaType':'PROTOBUF','schema':'message M {}'}"), 1);
-    EXPECT(post("p", TEXT(request, REGISTRY_STR(text), import, "")), 2);
-    text = registry_print(
-        registry_cache_parse(world.cache, world.state, version_of("p", 1),
-                             &world.arena, &why),
-        SCHEMA_STYLE_SERIALIZED, &world.arena);
-    /* Confluent's Go client names a public import twice. */
-    EXPECT(post("p",
-                TEXT(request, REGISTRY_STR(text), import, TEXT(",%s", import))),
-           2);
-    EXPECT(post("p", body(1)), -409);
-}
-END_TEST
-
-START_TEST(test_references__block_deletes)
+TEST(test_references__block_deletes)
 {
     EXPECT(post("money", "{" MONEY "}"), 1);
     EXPECT(post("p", price(1)), 2);
@@ -253,9 +249,8 @@ START_TEST(test_references__block_deletes)
     EXPECT(drop("p", 0, true), REGISTRY_OK);
     EXPECT(drop("money", 1, true), REGISTRY_OK);
 }
-END_TEST
 
-START_TEST(test_references__in_a_circle_are_an_error)
+TEST(test_references__in_a_circle_are_an_error)
 {
     append(key("money", 1),
            value(1, MONEY
@@ -263,9 +258,8 @@ START_TEST(test_references__in_a_circle_are_an_error)
     EXPECT(post("p", price(1)), -42201);
     ck_assert_ptr_nonnull(strstr(world.last.error.message, "circular"));
 }
-END_TEST
 
-START_TEST(test_cache__notices_a_replaced_reference)
+TEST(test_cache__notices_a_replaced_reference)
 {
     const char *why;
     EXPECT(post("money", "{" MONEY "}"), 1);
@@ -284,10 +278,10 @@ START_TEST(test_cache__notices_a_replaced_reference)
         registry_cache_unpin(world.cache);
     }
 }
-END_TEST
 
 /* ---- deletes ------------------------------------------------------------- */
-START_TEST(test_delete__is_soft_and_then_permanent)
+
+TEST(test_delete__is_soft_and_then_permanent)
 {
     EXPECT(drop("a", 0, false), REGISTRY_NO_SUBJECT);
     EXPECT(post("a", body(1)), 1);
@@ -313,9 +307,8 @@ START_TEST(test_delete__is_soft_and_then_permanent)
     ck_assert_int_eq(stats()->bytes, 0);
     EXPECT(post("a", body(2)), 3);
 }
-END_TEST
 
-START_TEST(test_delete__of_a_large_subject_takes_several_batches)
+TEST(test_delete__of_a_large_subject_takes_several_batches)
 {
     const char *subject = TEXT("%0900d", 0);
     for (int i = 1; i <= 1500; i++) {
@@ -328,10 +321,10 @@ START_TEST(test_delete__of_a_large_subject_takes_several_batches)
     } while (world.last.partial);
     ck_assert(batches > 1 && stats()->versions == 0);
 }
-END_TEST
 
 /* ---- settings ------------------------------------------------------------ */
-START_TEST(test_config__rejects_what_is_not_implemented)
+
+TEST(test_config__rejects_what_is_not_implemented)
 {
     static const char *const invalid[] = {"{'compatibility':'SOME'}",
                                           "{'validateFields':true}",
@@ -351,9 +344,8 @@ START_TEST(test_config__rejects_what_is_not_implemented)
         !registry_config_of(world.state, WIRE_STR("a"), &world.arena).backward);
     EXPECT(post("a", body(1)), 1);
 }
-END_TEST
 
-START_TEST(test_mode__read_only_still_finds_versions)
+TEST(test_mode__read_only_still_finds_versions)
 {
     EXPECT(post("a", body(1)), 1);
     set_mode("", "READONLY");
@@ -370,9 +362,8 @@ START_TEST(test_mode__read_only_still_finds_versions)
                                        .body = json_of("{'mode':'IMPORT'}")}),
         REGISTRY_NOT_PERMITTED);
 }
-END_TEST
 
-START_TEST(test_import__keeps_ids_versions_and_text)
+TEST(test_import__keeps_ids_versions_and_text)
 {
     set_mode("", "IMPORT");
     EXPECT(post("a", body(1)), -42205);
@@ -394,7 +385,6 @@ START_TEST(test_import__keeps_ids_versions_and_text)
     EXPECT(post(":.full:a", body(2)), -42205);
     EXPECT(post("c", body(2)), 51);
 }
-END_TEST
 
 static enum registry_code post_as(const char *user, int n)
 {
@@ -404,7 +394,7 @@ static enum registry_code post_as(const char *user, int n)
                                           .creator = user});
 }
 
-START_TEST(test_creator__alone_adds_versions)
+TEST(test_creator__alone_adds_versions)
 {
     EXPECT(post_as("ann", 1), REGISTRY_OK);
     EXPECT(post_as("bob", 1), REGISTRY_OK);
@@ -416,9 +406,8 @@ START_TEST(test_creator__alone_adds_versions)
     EXPECT(post_as(NULL, 1), REGISTRY_OK);
     EXPECT(post_as("ann", 2), REGISTRY_DENIED);
 }
-END_TEST
 
-START_TEST(test_subject__names_its_topic)
+TEST(test_subject__names_its_topic)
 {
     static const char *const cases[][2] = {
         {"a-b-value", "a-b"},      {":.x:t-key", "t"},
@@ -430,11 +419,11 @@ START_TEST(test_subject__names_its_topic)
             wire_str_is(subject_topic(wire_str_of(cases[i][0])), cases[i][1]));
     }
 }
-END_TEST
 
 /* ---- other registries' records ------------------------------------------- */
+
 /* Karapace #89 */
-START_TEST(test_adopted__schemas_are_found_however_they_are_printed)
+TEST(test_adopted__schemas_are_found_however_they_are_printed)
 {
     append(key("a", 1),
            value(40,
@@ -449,10 +438,9 @@ START_TEST(test_adopted__schemas_are_found_however_they_are_printed)
                                       world.last.records[0].value.p),
                                  ",\"ts\":5,"));
 }
-END_TEST
 
 /* Karapace #462, Redpanda #17091 */
-START_TEST(test_adopted__tombstone_needs_no_soft_delete)
+TEST(test_adopted__tombstone_needs_no_soft_delete)
 {
     append(key("a", 1), value(1, schema(1)));
     append(key("a", 1), NULL);
@@ -460,10 +448,9 @@ START_TEST(test_adopted__tombstone_needs_no_soft_delete)
     ck_assert(stats()->versions == 0 && stats()->unreadable == 0);
     EXPECT(post("a", body(1)), 2);
 }
-END_TEST
 
 /* Confluent #2961 and #4420 */
-START_TEST(test_adopted__old_spellings_stay_deleted)
+TEST(test_adopted__old_spellings_stay_deleted)
 {
     append("{'subject':'a','version':1,'magic':0,'keytype':'SCHEMA'}",
            value(1, schema(1)));
@@ -476,9 +463,8 @@ START_TEST(test_adopted__old_spellings_stay_deleted)
     compact();
     ck_assert_int_eq(stats()->versions, 0);
 }
-END_TEST
 
-START_TEST(test_adopted__lost_races_and_unknown_keys_are_skipped)
+TEST(test_adopted__lost_races_and_unknown_keys_are_skipped)
 {
     append("{'keytype':'SCHEMA','subject':'a','version':1,'seq':7}",
            value(1, schema(1)));
@@ -488,9 +474,8 @@ START_TEST(test_adopted__lost_races_and_unknown_keys_are_skipped)
     ck_assert(stats()->versions == 0 && stats()->unreadable == 0 &&
               stats()->unknown_records == 1);
 }
-END_TEST
 
-START_TEST(test_adopted__cleared_versions_do_not_return)
+TEST(test_adopted__cleared_versions_do_not_return)
 {
     append(key("a", 5), value(9, schema(1)));
     append("{'keytype':'DELETE_SUBJECT','subject':'a','magic':0}",
@@ -502,9 +487,8 @@ START_TEST(test_adopted__cleared_versions_do_not_return)
     compact();
     ck_assert_ptr_null(version_of("a", 5));
 }
-END_TEST
 
-START_TEST(test_ids__the_first_of_two_schemas_keeps_the_id)
+TEST(test_ids__the_first_of_two_schemas_keeps_the_id)
 {
     append(key("a", 1), value(1, schema(1)));
     append(key("b", 1), value(1, schema(2)));
@@ -515,9 +499,8 @@ START_TEST(test_ids__the_first_of_two_schemas_keeps_the_id)
     ck_assert(version_of("a", 1) != NULL && version_of("b", 1) == NULL);
     ck_assert_int_eq(stats()->id_conflicts, 0);
 }
-END_TEST
 
-START_TEST(test_ids__an_unreadable_record_blocks_writes)
+TEST(test_ids__an_unreadable_record_blocks_writes)
 {
     EXPECT(post("a", body(1)), 1);
     const int64_t next = stats()->last_offset + 1;
@@ -531,9 +514,8 @@ START_TEST(test_ids__an_unreadable_record_blocks_writes)
     compact();
     ck_assert_int_gt(post("a", body(2)), 100000);
 }
-END_TEST
 
-START_TEST(test_ids__a_new_lineage_skips_a_range_once)
+TEST(test_ids__a_new_lineage_skips_a_range_once)
 {
     EXPECT(post(":.x:a", body(1)), 1);
     world.lineage = (struct uuid){{1, 2, 3}};
@@ -545,10 +527,10 @@ START_TEST(test_ids__a_new_lineage_skips_a_range_once)
     world.lineage.b[0]++;
     ck_assert_int_gt(post(":.x:a", body(4)), first + 100000);
 }
-END_TEST
 
 /* ---- size ---------------------------------------------------------------- */
-START_TEST(test_memory__is_within_three_times_the_schemas)
+
+TEST(test_memory__is_within_three_times_the_schemas)
 {
     enum { N = 20000, SIZE = 250 };
     struct registry_record *records =
@@ -571,9 +553,8 @@ START_TEST(test_memory__is_within_three_times_the_schemas)
     ck_assert_uint_eq(mem_arena_bytes(memory), 0);
     mem_arena_drop(memory);
 }
-END_TEST
 
-START_TEST(test_memory__a_full_registry_takes_no_version)
+TEST(test_memory__a_full_registry_takes_no_version)
 {
     EXPECT(post("a", body(1)), 1);
     world.bytes_max = world.state->stats.bytes - 1;
@@ -581,9 +562,8 @@ START_TEST(test_memory__a_full_registry_takes_no_version)
     EXPECT(post("a", body(2)), -42209);
     EXPECT(drop("a", 0, false), REGISTRY_OK);
 }
-END_TEST
 
-START_TEST(test_memory__a_full_subject_stops_no_other)
+TEST(test_memory__a_full_subject_stops_no_other)
 {
     enum { SIZE = 800000 };
     int n = 0;
@@ -596,9 +576,8 @@ START_TEST(test_memory__a_full_subject_stops_no_other)
     EXPECT(n, LIMIT_REGISTRY_SUBJECT_BYTES / SIZE + 1);
     EXPECT(post("b", body(1)), n + 1);
 }
-END_TEST
 
-START_TEST(test_memory__counts_references_in_a_long_context)
+TEST(test_memory__counts_references_in_a_long_context)
 {
     const char *references = "{'name':'r','subject':'s','version':1}";
     for (int i = 2; i <= 200; i++) {
@@ -618,9 +597,8 @@ START_TEST(test_memory__counts_references_in_a_long_context)
     world.state = NULL;
     mem_arena_drop(memory);
 }
-END_TEST
 
-START_TEST(test_memory__limits_parsed_references)
+TEST(test_memory__limits_parsed_references)
 {
     const char *patterns = "{}", *references = "";
     for (int i = 0; i < 200; i++) {
@@ -639,10 +617,9 @@ START_TEST(test_memory__limits_parsed_references)
     EXPECT(id, -42201);
     ck_assert_ptr_nonnull(strstr(world.last.error.message, "MiB of memory"));
 }
-END_TEST
 
 /* The cache is too small for the reference, so each version parses it again. */
-START_TEST(test_compatibility__limits_the_work_for_all_versions)
+TEST(test_compatibility__limits_the_work_for_all_versions)
 {
     enum { SIZE = 800000, N = LIMIT_REGISTRY_CHECK_WORK / SIZE + 2 };
     append(
@@ -668,64 +645,12 @@ START_TEST(test_compatibility__limits_the_work_for_all_versions)
     ck_assert(!verdict.compatible);
     ck_assert_ptr_nonnull(strstr(verdict.messages[0], "TOO_MANY_VERSIONS"));
 }
-END_TEST
 
-START_TEST(test_adopted__a_value_of_any_json_type_is_only_unreadable)
+TEST(test_adopted__a_value_of_any_json_type_is_only_unreadable)
 {
     static const char *const values[] = {"[3,1]", "7", "'text'", "null"};
     for (int i = 0; i < 4; i++) {
         append(key("a", 1), values[i]);
         EXPECT(stats()->unreadable, i + 1);
     }
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("store_rules");
-    TCase *c = tcase_create("store_rules");
-    tcase_set_timeout(c, 120);
-    tcase_add_checked_fixture(c, world_open, world_close);
-    tcase_add_test(c, test_register__writes_confluents_record);
-    tcase_add_test(c, test_register__shares_ids_within_a_context);
-    tcase_add_test(c, test_register__finds_json_with_reordered_keys);
-    tcase_add_test(c, test_register__never_gives_one_guid_to_two_schemas);
-    tcase_add_test(c, test_register__rejects_bad_input);
-    tcase_add_test(c, test_references__of_protobuf_text_and_descriptors);
-    tcase_add_test(c, test_compatibility__follows_the_level);
-    tcase_add_test(c, test_metadata__is_inherited_and_groups_versions);
-    tcase_add_test(c, test_guid__covers_references_metadata_and_rules);
-    tcase_add_test(c, test_references__are_part_of_the_identity);
-    tcase_add_test(c, test_references__block_deletes);
-    tcase_add_test(c, test_references__in_a_circle_are_an_error);
-    tcase_add_test(c, test_cache__notices_a_replaced_reference);
-    tcase_add_test(c, test_delete__is_soft_and_then_permanent);
-    tcase_add_test(c, test_delete__of_a_large_subject_takes_several_batches);
-    tcase_add_test(c, test_config__rejects_what_is_not_implemented);
-    tcase_add_test(c, test_mode__read_only_still_finds_versions);
-    tcase_add_test(c, test_import__keeps_ids_versions_and_text);
-    tcase_add_test(c, test_creator__alone_adds_versions);
-    tcase_add_test(c, test_subject__names_its_topic);
-    tcase_add_test(c, test_adopted__schemas_are_found_however_they_are_printed);
-    tcase_add_test(c, test_adopted__tombstone_needs_no_soft_delete);
-    tcase_add_test(c, test_adopted__old_spellings_stay_deleted);
-    tcase_add_test(c, test_adopted__lost_races_and_unknown_keys_are_skipped);
-    tcase_add_test(c, test_adopted__cleared_versions_do_not_return);
-    tcase_add_test(c, test_ids__the_first_of_two_schemas_keeps_the_id);
-    tcase_add_test(c, test_ids__an_unreadable_record_blocks_writes);
-    tcase_add_test(c, test_ids__a_new_lineage_skips_a_range_once);
-    tcase_add_test(c, test_memory__is_within_three_times_the_schemas);
-    tcase_add_test(c, test_memory__a_full_registry_takes_no_version);
-    tcase_add_test(c, test_memory__a_full_subject_stops_no_other);
-    tcase_add_test(c, test_memory__counts_references_in_a_long_context);
-    tcase_add_test(c, test_memory__limits_parsed_references);
-    tcase_add_test(c, test_compatibility__limits_the_work_for_all_versions);
-    tcase_add_test(c,
-                   test_adopted__a_value_of_any_json_type_is_only_unreadable);
-    suite_add_tcase(s, c);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? 0 : 1;
 }

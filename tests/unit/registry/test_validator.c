@@ -1,6 +1,5 @@
 /* Schema validation in three simulated brokers. One of them, the edge, has the
  * only replica of the tests' topics, and can be cut off from the registry. */
-#include <check.h>
 #include <stdio.h>
 
 #include "base/codec/be.h"
@@ -16,6 +15,7 @@
 #include "schema/delete_topics.h"
 #include "schema/incremental_alter_configs.h"
 #include "schema/produce.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/unit_broker.h"
 #include "tests/unit/support/unit_client.h"
 
@@ -245,8 +245,11 @@ static struct validator_stats stats(void)
     return sum;
 }
 
+TEST_CASE("validator", .timeout = 120);
+
 /* ---- tests, without and with a worker ------------------------------------ */
-START_TEST(test_wrong_id__is_rejected_with_its_subject)
+
+TEST(test_wrong_id__is_rejected_with_its_subject, CODEC_NONE, CODEC_GZIP + 1)
 {
     begin((enum batch_codec)_i);
     send_to(client, "t", WRONG_ID);
@@ -257,9 +260,8 @@ START_TEST(test_wrong_id__is_rejected_with_its_subject)
     ck_assert_uint_eq(stats().invalid, 1);
     end();
 }
-END_TEST
 
-START_TEST(test_new_id__waits_and_keeps_the_order)
+TEST(test_new_id__waits_and_keeps_the_order, CODEC_NONE, CODEC_GZIP + 1)
 {
     begin((enum batch_codec)_i);
     isolate_edge();
@@ -272,9 +274,9 @@ START_TEST(test_new_id__waits_and_keeps_the_order)
     EXPECT_OFFSET(client, 2);
     end();
 }
-END_TEST
 
-START_TEST(test_outage__is_retriable_and_spares_other_topics)
+TEST(test_outage__is_retriable_and_spares_other_topics, CODEC_NONE,
+     CODEC_GZIP + 1)
 {
     begin((enum batch_codec)_i);
     struct unit_client *other = connect_to(edge);
@@ -295,9 +297,8 @@ START_TEST(test_outage__is_retriable_and_spares_other_topics)
     ck_assert(stats().unavailable == 2 && stats().invalid == 0);
     end();
 }
-END_TEST
 
-START_TEST(test_timeout__leaves_the_batch_unwritten)
+TEST(test_timeout__leaves_the_batch_unwritten, CODEC_NONE, CODEC_GZIP + 1)
 {
     begin((enum batch_codec)_i);
     isolate_edge();
@@ -312,9 +313,8 @@ START_TEST(test_timeout__leaves_the_batch_unwritten)
     EXPECT_OFFSET(other, 1);
     end();
 }
-END_TEST
 
-START_TEST(test_stop__ends_the_waiting_checks)
+TEST(test_stop__ends_the_waiting_checks, CODEC_NONE, CODEC_GZIP + 1)
 {
     begin((enum batch_codec)_i);
     isolate_edge();
@@ -325,10 +325,10 @@ START_TEST(test_stop__ends_the_waiting_checks)
     unit_broker_free(edge);
     end();
 }
-END_TEST
 
 /* ---- other tests --------------------------------------------------------- */
-START_TEST(test_flood__has_a_bounded_queue)
+
+TEST(test_flood__has_a_bounded_queue)
 {
     enum { SIZE = 1000000, N = LIMIT_VALIDATE_STALLED_BYTES / SIZE + 3 };
     begin(CODEC_NONE);
@@ -347,9 +347,8 @@ START_TEST(test_flood__has_a_bounded_queue)
     EXPECT_OFFSET(client, 1);
     end();
 }
-END_TEST
 
-START_TEST(test_long_wait__keeps_a_gap_retriable)
+TEST(test_long_wait__keeps_a_gap_retriable)
 {
     begin(CODEC_NONE);
     isolate_edge();
@@ -362,7 +361,6 @@ START_TEST(test_long_wait__keeps_a_gap_retriable)
     EXPECT_ERROR(client, KAFKA_NOT_LEADER_OR_FOLLOWER);
     end();
 }
-END_TEST
 
 /* Makes a check wait while the metadata can still change. */
 static struct unit_client *stall_a_check(void)
@@ -373,7 +371,7 @@ static struct unit_client *stall_a_check(void)
     return waiting;
 }
 
-START_TEST(test_switching_off__keeps_the_order)
+TEST(test_switching_off__keeps_the_order)
 {
     begin(CODEC_NONE);
     struct unit_client *waiting = stall_a_check();
@@ -387,9 +385,8 @@ START_TEST(test_switching_off__keeps_the_order)
     EXPECT_OFFSET(client, 2);
     end();
 }
-END_TEST
 
-START_TEST(test_deleted_topic__ends_the_waiting_checks)
+TEST(test_deleted_topic__ends_the_waiting_checks)
 {
     struct wire_str name = WIRE_STR("t");
     const struct delete_topics_request q = {
@@ -402,9 +399,8 @@ START_TEST(test_deleted_topic__ends_the_waiting_checks)
     ck_assert_int_ne(result_of(waiting)->error_code, KAFKA_NONE);
     end();
 }
-END_TEST
 
-START_TEST(test_schemas_topic__still_takes_the_registrys_writes)
+TEST(test_schemas_topic__still_takes_the_registrys_writes)
 {
     begin(CODEC_NONE);
     ck_assert_int_eq(
@@ -412,9 +408,8 @@ START_TEST(test_schemas_topic__still_takes_the_registrys_writes)
     ck_assert_int_gt(register_type("long"), known_id);
     end();
 }
-END_TEST
 
-START_TEST(test_no_registry__rejects_the_setting_and_the_records)
+TEST(test_no_registry__rejects_the_setting_and_the_records)
 {
     boot(1, NULL);
     client = connect_to(edge);
@@ -433,9 +428,8 @@ START_TEST(test_no_registry__rejects_the_setting_and_the_records)
         KAFKA_INVALID_CONFIG);
     end();
 }
-END_TEST
 
-START_TEST(test_old_level__stores_no_setting)
+TEST(test_old_level__stores_no_setting)
 {
     static const struct levels older = {LEVEL_OLDEST, LEVEL_SCHEMAS - 1};
     boot(BROKERS, &older);
@@ -445,34 +439,4 @@ START_TEST(test_old_level__stores_no_setting)
     ck_assert_int_eq(configure(client, "t", VALIDATION, "true"),
                      KAFKA_INVALID_CONFIG);
     end();
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("validator");
-    TCase *c = tcase_create("validator");
-    tcase_set_timeout(c, 120);
-    const TTest *with_codecs[] = {
-        test_wrong_id__is_rejected_with_its_subject,
-        test_new_id__waits_and_keeps_the_order,
-        test_outage__is_retriable_and_spares_other_topics,
-        test_timeout__leaves_the_batch_unwritten,
-        test_stop__ends_the_waiting_checks};
-    for (size_t i = 0; i < sizeof with_codecs / sizeof(const TTest *); i++) {
-        tcase_add_loop_test(c, with_codecs[i], CODEC_NONE, CODEC_GZIP + 1);
-    }
-    tcase_add_test(c, test_flood__has_a_bounded_queue);
-    tcase_add_test(c, test_long_wait__keeps_a_gap_retriable);
-    tcase_add_test(c, test_switching_off__keeps_the_order);
-    tcase_add_test(c, test_deleted_topic__ends_the_waiting_checks);
-    tcase_add_test(c, test_schemas_topic__still_takes_the_registrys_writes);
-    tcase_add_test(c, test_no_registry__rejects_the_setting_and_the_records);
-    tcase_add_test(c, test_old_level__stores_no_setting);
-    suite_add_tcase(s, c);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? 0 : 1;
 }

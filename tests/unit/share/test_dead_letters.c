@@ -4,6 +4,7 @@
 #include "schema/delete_topics.h"
 #include "schema/fetch.h"
 #include "schema/redrive_share_group.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/share/share_world.h"
 
 #define DLQ "errors.deadletterqueue."
@@ -90,7 +91,10 @@ static struct redrive_share_group_response redrive(int64_t first, int64_t last,
     return a;
 }
 
-START_TEST(test_dead_letters__rejected_and_exhausted_into_a_new_topic)
+TEST_CASE("dead_letters", .timeout = 300, .setup = world_begin,
+          .teardown = world_end);
+
+TEST(test_dead_letters__rejected_and_exhausted_into_a_new_topic)
 {
     world_set_group("share.delivery.count.limit", "2");
     struct share_member *m = begin("false");
@@ -104,10 +108,9 @@ START_TEST(test_dead_letters__rejected_and_exhausted_into_a_new_topic)
         letters[1],
         "/-1 t 0 7 g 2 The record reached the delivery count limit.");
 }
-END_TEST
 
 /* KAFKA-20672 */
-START_TEST(test_dead_letters__a_new_leader_resumes_failed_writes)
+TEST(test_dead_letters__a_new_leader_resumes_failed_writes)
 {
     world_create(TOPIC, 1);
     member_ack(begin("true"), 4, 5, SHARE_ACK_REJECT);
@@ -127,10 +130,9 @@ START_TEST(test_dead_letters__a_new_leader_resumes_failed_writes)
                                  " It was no longer available to copy.");
     ck_assert_str_eq(letters[1], "5/10 t 0 5 g 1 " REJECTED);
 }
-END_TEST
 
 /* KAFKA-20771 */
-START_TEST(test_dead_letters__are_split_to_fit_their_topic)
+TEST(test_dead_letters__are_split_to_fit_their_topic)
 {
     world_create(TOPIC, 1);
     world_set_topic(TOPIC, DLQ "group.enable", "true");
@@ -151,9 +153,8 @@ START_TEST(test_dead_letters__are_split_to_fit_their_topic)
                      "/-1 t 0 10 g 1 " REJECTED " It was too large to copy.");
     ck_assert_int_eq(world_stats().lag, 0);
 }
-END_TEST
 
-START_TEST(test_redrive__reaches_one_group_and_survives_a_failover)
+TEST(test_redrive__reaches_one_group_and_survives_a_failover)
 {
     struct share_member *m = begin("true");
     world_call(SHARE_CALL_INITIALIZE, "other", 0, 1, 10);
@@ -172,11 +173,10 @@ START_TEST(test_redrive__reaches_one_group_and_survives_a_failover)
     m->request.group_id = WIRE_STR("other");
     ck_assert_str_eq(member_fetch(m, 10), "");
 }
-END_TEST
 
 /* The source topic is deleted, or its broker stops, while a fetch waits and
  * letters are being written one by one. */
-START_TEST(test_dead_letters__are_interrupted_cleanly)
+TEST(test_dead_letters__are_interrupted_cleanly, 0, 2)
 {
     struct wire_str name = WIRE_STR("t");
     struct delete_topics_request q = {
@@ -204,10 +204,9 @@ START_TEST(test_dead_letters__are_interrupted_cleanly)
     WORLD_AWAIT(world_stats().dead_letters == 2000);
     ck_assert_int_ge(partition_end(world_replica(1, TOPIC, 0)).v, 2000);
 }
-END_TEST
 
 /* An entry takes at most half of a WAL file, whatever its topic allows. */
-START_TEST(test_dead_letters__a_batch_fits_the_smallest_wal)
+TEST(test_dead_letters__a_batch_fits_the_smallest_wal)
 {
     struct share_range rejected = {.last = 9999, .state = DELIVERY_REJECTED};
     struct dead_letter_batch b = {.topic = "t",
@@ -220,9 +219,8 @@ START_TEST(test_dead_letters__a_batch_fits_the_smallest_wal)
                      config_key_find(CONFIG_BROKER, "wal.file.bytes")->min / 2);
     batch_builder_free(&b.builder);
 }
-END_TEST
 
-START_TEST(test_dead_letters__skip_checksums_to_clear_a_backlog)
+TEST(test_dead_letters__skip_checksums_to_clear_a_backlog)
 {
     struct share_member *m = begin("false");
     world_create(TOPIC, 1);
@@ -239,27 +237,4 @@ START_TEST(test_dead_letters__skip_checksums_to_clear_a_backlog)
     member_ack(m, 1, 1, SHARE_ACK_REJECT);
     WORLD_AWAIT(world_stats().dead_letters == 601);
     ck_assert_uint_gt(p->traffic.bytes_out, read);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("dead_letters");
-    TCase *c = tcase_create("dead_letters");
-    tcase_set_timeout(c, 300);
-    tcase_add_checked_fixture(c, world_begin, world_end);
-    tcase_add_test(c,
-                   test_dead_letters__rejected_and_exhausted_into_a_new_topic);
-    tcase_add_test(c, test_dead_letters__a_new_leader_resumes_failed_writes);
-    tcase_add_test(c, test_dead_letters__are_split_to_fit_their_topic);
-    tcase_add_test(c, test_redrive__reaches_one_group_and_survives_a_failover);
-    tcase_add_loop_test(c, test_dead_letters__are_interrupted_cleanly, 0, 2);
-    tcase_add_test(c, test_dead_letters__a_batch_fits_the_smallest_wal);
-    tcase_add_test(c, test_dead_letters__skip_checksums_to_clear_a_backlog);
-    suite_add_tcase(suite, c);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

@@ -4,6 +4,7 @@
 
 #include "config/iso_duration.h"
 #include "partition/state_snapshot.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/share/delivery_world.h"
 
 /* The ranges as "first-last:count ...". */
@@ -57,7 +58,9 @@ static void teardown(void)
     delivery_world_end();
 }
 
-START_TEST(test_acquire__rounds_up_to_batches_and_splits_ranges)
+TEST_CASE("delivery", .timeout = 300, .setup = setup, .teardown = teardown);
+
+TEST(test_acquire__rounds_up_to_batches_and_splits_ranges)
 {
     acquire_as(1, (struct share_demand){35, INT32_MAX, 20, false, false});
     ck_assert_str_eq(granted(), "0-19:1 20-39:1");
@@ -65,10 +68,9 @@ START_TEST(test_acquire__rounds_up_to_batches_and_splits_ranges)
     acquire_as(1, (struct share_demand){35, 0, 20, false, true});
     ck_assert_str_eq(granted(), "");
 }
-END_TEST
 
 /* KAFKA-19954, KAFKA-18494 */
-START_TEST(test_failover__resumes_inside_a_batch_and_fills_holes)
+TEST(test_failover__resumes_inside_a_batch_and_fills_holes)
 {
     acquire(1, 30);
     ack(0, 3, SHARE_ACK_ACCEPT);
@@ -77,10 +79,9 @@ START_TEST(test_failover__resumes_inside_a_batch_and_fills_holes)
     fail_over();
     ck_assert_str_eq(acquire(2, 20), "4-11:1 15-19:1 20-21:2 22-26:1");
 }
-END_TEST
 
 /* KAFKA-19953 */
-START_TEST(test_release__takes_only_the_members_part_of_a_batch)
+TEST(test_release__takes_only_the_members_part_of_a_batch)
 {
     acquire(1, 3);
     acquire(2, 3);
@@ -88,10 +89,9 @@ START_TEST(test_release__takes_only_the_members_part_of_a_batch)
     delivery_release(&d, 1);
     ck_assert_str_eq(acquire(3, 7), "0-2:2 6-8:2 9-9:1");
 }
-END_TEST
 
 /* KAFKA-17351 */
-START_TEST(test_acquire__finishes_compacted_and_aborted_batches)
+TEST(test_acquire__finishes_compacted_and_aborted_batches)
 {
     acquire(1, 10);
     ack(0, 9, SHARE_ACK_RELEASE);
@@ -102,9 +102,8 @@ START_TEST(test_acquire__finishes_compacted_and_aborted_batches)
     commit();
     ck_assert_int_eq(table.states->map.start, 20);
 }
-END_TEST
 
-START_TEST(test_acquire__a_slow_record_stalls_nothing_and_costs_one_range)
+TEST(test_acquire__a_slow_record_stalls_nothing_and_costs_one_range)
 {
     acquire(2, 1);
     for (int64_t next = 1; next < extent.end; next += grant.n_records) {
@@ -114,10 +113,9 @@ START_TEST(test_acquire__a_slow_record_stalls_nothing_and_costs_one_range)
         ck_assert_uint_eq(d.map.n + table.states->map.n, 4);
     }
 }
-END_TEST
 
 /* KAFKA-19555 */
-START_TEST(test_acquire__pauses_at_the_limit_of_ranges)
+TEST(test_acquire__pauses_at_the_limit_of_ranges)
 {
     struct share_ack acks[100];
     d.policy.backoff_ms = 1000;
@@ -135,10 +133,9 @@ START_TEST(test_acquire__pauses_at_the_limit_of_ranges)
     acquire(1, 100);
     ck_assert_int_eq(grant.n_records, 48); /* up to offset 99 */
 }
-END_TEST
 
 /* KAFKA-17541. The consumer crashes whenever it gets offset 17. */
-START_TEST(test_acquire__a_poison_record_fails_alone)
+TEST(test_acquire__a_poison_record_fails_alone, 0, 2)
 {
     extent.end = 40;
     d.policy.count_limit = _i == 0 ? 3 : 5;
@@ -154,9 +151,8 @@ START_TEST(test_acquire__a_poison_record_fails_alone)
     ck_assert_uint_eq(table.states->totals.discarded, 1);
     ck_assert_uint_eq(table.states->totals.accepted, 39);
 }
-END_TEST
 
-START_TEST(test_acknowledge__errors)
+TEST(test_acknowledge__errors)
 {
     const struct share_ack overlapping[] = {{5, 6, 1}, {6, 7, 1}};
     ck_assert_int_eq(try_ack(1, 0, 0, 1), KAFKA_INVALID_RECORD_STATE);
@@ -174,9 +170,8 @@ START_TEST(test_acknowledge__errors)
                      KAFKA_INVALID_RECORD_STATE);
     ck_assert_int_eq(d.summary.acquired, 6);
 }
-END_TEST
 
-START_TEST(test_delay__of_the_group_needs_no_ranges)
+TEST(test_delay__of_the_group_needs_no_ranges)
 {
     d.policy.delay_ms = 500;
     batches[2].timestamp += 100;
@@ -188,9 +183,8 @@ START_TEST(test_delay__of_the_group_needs_no_ranges)
     d.policy.delay_ms = 0;
     ck_assert_str_eq(acquire(1, 30), "20-49:1");
 }
-END_TEST
 
-START_TEST(test_delay__a_future_timestamp_blocks_nothing)
+TEST(test_delay__a_future_timestamp_blocks_nothing)
 {
     d.policy.delay_ms = 500;
     batches[0].timestamp = INT64_MAX;
@@ -199,9 +193,8 @@ START_TEST(test_delay__a_future_timestamp_blocks_nothing)
     pass(500);
     ck_assert_str_eq(acquire(1, 10), "0-9:1");
 }
-END_TEST
 
-START_TEST(test_delay__of_a_record_survives_a_failover)
+TEST(test_delay__of_a_record_survives_a_failover)
 {
     share_ranges_push(&extent.times,
                       (struct share_range){
@@ -214,10 +207,9 @@ START_TEST(test_delay__of_a_record_survives_a_failover)
     pass(1);
     ck_assert_str_eq(acquire(1, 3), "3-4:1 9-9:1");
 }
-END_TEST
 
 /* The leader stays (_i = 0), or changes (1). */
-START_TEST(test_waits__do_not_grow_when_the_clock_goes_back)
+TEST(test_waits__do_not_grow_when_the_clock_goes_back, 0, 2)
 {
     d.policy.backoff_ms = 100;
     pass(3600000);
@@ -239,7 +231,6 @@ START_TEST(test_waits__do_not_grow_when_the_clock_goes_back)
     pass(499);
     ck_assert_str_eq(acquire(1, 10), "10-19:1");
 }
-END_TEST
 
 static int64_t start_after(enum share_entry_kind kind, int64_t epoch,
                            int64_t start)
@@ -248,7 +239,7 @@ static int64_t start_after(enum share_entry_kind kind, int64_t epoch,
     return table.states->map.n > 0 ? table.states->map.start : -1;
 }
 
-START_TEST(test_table__epochs_fence_late_entries)
+TEST(test_table__epochs_fence_late_entries)
 {
     acquire(1, 10);
     ck_assert_int_eq(try_ack(1, 0, 9, SHARE_ACK_ACCEPT), KAFKA_NONE);
@@ -264,9 +255,8 @@ START_TEST(test_table__epochs_fence_late_entries)
     ck_assert_int_eq(start_after(SHARE_ENTRY_START, 7, 8), 8);
     ck_assert_int_eq(start_after(SHARE_ENTRY_START, 7, 9), 8);
 }
-END_TEST
 
-START_TEST(test_table__bounds_live_and_deleted_groups)
+TEST(test_table__bounds_live_and_deleted_groups)
 {
     int counts[2] = {0};
     for (int i = 0; i < 4 * LIMIT_SHARE_GROUPS; i++) {
@@ -281,9 +271,8 @@ START_TEST(test_table__bounds_live_and_deleted_groups)
     ck_assert(counts[0] == LIMIT_SHARE_GROUPS && counts[1] == counts[0]);
     ck_assert_ptr_nonnull(share_table_find(&table, GROUP));
 }
-END_TEST
 
-START_TEST(test_snapshot__detects_every_flip_and_truncation)
+TEST(test_snapshot__detects_every_flip_and_truncation)
 {
     struct producers *producers = producers_new();
     struct buffer b = {0};
@@ -298,9 +287,8 @@ START_TEST(test_snapshot__detects_every_flip_and_truncation)
     buffer_free(&b);
     producers_free(producers);
 }
-END_TEST
 
-START_TEST(test_reset__durations)
+TEST(test_reset__durations)
 {
     static const char *const wrong[] = {
         "",    "P",     "PT",     "P1DT",   "1H",
@@ -311,37 +299,4 @@ START_TEST(test_reset__durations)
     for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
         ck_assert_msg(!iso_duration_parse(wrong[i], &ms), "%s", wrong[i]);
     }
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("delivery");
-    TCase *c = tcase_create("delivery");
-    tcase_set_timeout(c, 300);
-    tcase_add_checked_fixture(c, setup, teardown);
-    tcase_add_test(c, test_acquire__rounds_up_to_batches_and_splits_ranges);
-    tcase_add_test(c, test_failover__resumes_inside_a_batch_and_fills_holes);
-    tcase_add_test(c, test_release__takes_only_the_members_part_of_a_batch);
-    tcase_add_test(c, test_acquire__finishes_compacted_and_aborted_batches);
-    tcase_add_test(
-        c, test_acquire__a_slow_record_stalls_nothing_and_costs_one_range);
-    tcase_add_test(c, test_acquire__pauses_at_the_limit_of_ranges);
-    tcase_add_loop_test(c, test_acquire__a_poison_record_fails_alone, 0, 2);
-    tcase_add_test(c, test_acknowledge__errors);
-    tcase_add_test(c, test_delay__of_the_group_needs_no_ranges);
-    tcase_add_test(c, test_delay__a_future_timestamp_blocks_nothing);
-    tcase_add_test(c, test_delay__of_a_record_survives_a_failover);
-    tcase_add_loop_test(c, test_waits__do_not_grow_when_the_clock_goes_back, 0,
-                        2);
-    tcase_add_test(c, test_table__epochs_fence_late_entries);
-    tcase_add_test(c, test_table__bounds_live_and_deleted_groups);
-    tcase_add_test(c, test_snapshot__detects_every_flip_and_truncation);
-    tcase_add_test(c, test_reset__durations);
-    suite_add_tcase(suite, c);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/prng.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/share/delivery_world.h"
 
 #define SEEDS 40
@@ -306,7 +307,10 @@ static void teardown(void)
     delivery_world_end();
 }
 
-START_TEST(test_delivery__matches_the_model)
+TEST_CASE("delivery_model", .timeout = 300, .setup = setup,
+          .teardown = teardown);
+
+TEST(test_delivery__matches_the_model, 0, SEEDS)
 {
     static void (*const steps[])(void) = {
         step_acquire,     step_acquire,     step_acquire,     step_acknowledge,
@@ -329,20 +333,4 @@ START_TEST(test_delivery__matches_the_model)
         compare(&table.states->map, committed);
     }
     ck_assert_uint_gt(table.states->totals.accepted, 0);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("delivery_model");
-    TCase *c = tcase_create("delivery_model");
-    tcase_set_timeout(c, 300);
-    tcase_add_checked_fixture(c, setup, teardown);
-    tcase_add_loop_test(c, test_delivery__matches_the_model, 0, SEEDS);
-    suite_add_tcase(suite, c);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

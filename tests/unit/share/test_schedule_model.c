@@ -3,6 +3,7 @@
  * packed map; and the forms of a delivery time. */
 #include "base/codec/be.h"
 #include "base/prng.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/share/delivery_world.h"
 
 #define SEEDS 2
@@ -117,7 +118,10 @@ static void step_fail_over(void)
     memcpy(jobs, committed, sizeof jobs);
 }
 
-START_TEST(test_schedule__matches_the_model)
+TEST_CASE("schedule_model", .timeout = 300, .setup = delivery_world_begin,
+          .teardown = delivery_world_end);
+
+TEST(test_schedule__matches_the_model, 0, SEEDS)
 {
     static void (*const steps[])(void) = {step_drain,   step_produce,
                                           step_time,    step_clock,
@@ -148,7 +152,6 @@ START_TEST(test_schedule__matches_the_model)
     }
     ck_assert(table.states->map.n == 1 && table.states->map.start == JOBS);
 }
-END_TEST
 
 /* Offset 0 is due, and all others wait. */
 static void schedule_up_to(uint32_t n_ranges)
@@ -168,7 +171,7 @@ static void schedule_up_to(uint32_t n_ranges)
     }
 }
 
-START_TEST(test_schedule__at_the_limit_delivers_only_known_jobs)
+TEST(test_schedule__at_the_limit_delivers_only_known_jobs)
 {
     struct buffer b = {0};
     d.large = true;
@@ -202,11 +205,10 @@ START_TEST(test_schedule__at_the_limit_delivers_only_known_jobs)
     ck_assert_int_eq(delivery_next(&d, d.stored_tail - 1), d.stored_tail - 1);
     ck_assert_int_eq(delivery_next(&d, d.stored_tail), SHARE_NEVER);
 }
-END_TEST
 
 /* Applies changes of any length to the map and to a plain list, and compares
  * the two. Replicas whose pages differ must write the same bytes. */
-START_TEST(test_map__does_not_depend_on_its_pages)
+TEST(test_map__does_not_depend_on_its_pages)
 {
     struct share_ranges list = {0};
     prng_seed(&rng, 1);
@@ -240,14 +242,13 @@ START_TEST(test_map__does_not_depend_on_its_pages)
     }
     share_ranges_free(&list);
 }
-END_TEST
 
 static int64_t parse(const char *text)
 {
     return delivery_time_parse((const uint8_t *)text, (int32_t)strlen(text));
 }
 
-START_TEST(test_time__forms)
+TEST(test_time__forms)
 {
     const int64_t ms = 1835445600000;
     static const char *const same[] = {"1835445600000",
@@ -293,23 +294,4 @@ START_TEST(test_time__forms)
     ck_assert_int_eq(delivery_time_parse(binary, 8), ms);
     put_u64(binary, __builtin_bswap64((uint64_t)ms));
     ck_assert_int_eq(delivery_time_parse(binary, 8), DELIVERY_TIME_INVALID);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("schedule_model");
-    TCase *c = tcase_create("schedule_model");
-    tcase_set_timeout(c, 300);
-    tcase_add_checked_fixture(c, delivery_world_begin, delivery_world_end);
-    tcase_add_loop_test(c, test_schedule__matches_the_model, 0, SEEDS);
-    tcase_add_test(c, test_schedule__at_the_limit_delivers_only_known_jobs);
-    tcase_add_test(c, test_map__does_not_depend_on_its_pages);
-    tcase_add_test(c, test_time__forms);
-    suite_add_tcase(suite, c);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

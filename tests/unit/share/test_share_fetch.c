@@ -5,6 +5,7 @@
 #include "schema/create_acls.h"
 #include "schema/describe_share_state.h"
 #include "schema/redrive_share_group.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/share/share_world.h"
 
 #define LONG_WAIT_MS 60000
@@ -23,8 +24,11 @@ static void expect_waiting(const struct share_member *m, uint64_t ms)
     ck_assert_uint_eq(m->client.in.size, 0);
 }
 
+TEST_CASE("share_fetch", .timeout = 300, .setup = world_begin,
+          .teardown = world_end);
+
 /* KAFKA-19485 */
-START_TEST(test_session__epochs)
+TEST(test_session__epochs)
 {
     struct share_member *m = member_new("a");
     world_produce(0, 1, 10);
@@ -43,9 +47,23 @@ START_TEST(test_session__epochs)
     ck_assert_str_eq(member_fetch(member_new("b"), 5), "2-4:2 5-6:1");
     ck_assert_str_eq(member_fetch(member_new(""), 5), "INVALID_REQUEST");
 }
-END_TEST
 
-START_TEST(test_session__ends_with_the_connection_that_opened_it)
+/* The leader is the only replica, so it stays. */
+TEST(test_ack__times_out_early_on_a_stalled_disk)
+{
+    world_move_to(0);
+    struct share_member *m = member_new("a");
+    world_produce(0, 1, 10);
+    member_fetch(m, 5);
+    uint64_t began = sim_now_ns(world.sim);
+    sim_disk_stall(world.brokers[0].node, UINT64_MAX);
+    ck_assert_int_eq(member_try_ack(m, 0, 1, SHARE_ACK_ACCEPT),
+                     KAFKA_REQUEST_TIMED_OUT);
+    ck_assert_uint_lt(sim_now_ns(world.sim) - began, 5 * SIM_S);
+    sim_disk_stall(world.brokers[0].node, 0);
+}
+
+TEST(test_session__ends_with_the_connection_that_opened_it)
 {
     struct share_member *old = member_new("a"), *m = member_new("a");
     struct share_member *other = member_new("b");
@@ -63,9 +81,8 @@ START_TEST(test_session__ends_with_the_connection_that_opened_it)
     unit_client_close(&m->client);
     ck_assert_str_eq(receive_within(other, 100), "1-9:2");
 }
-END_TEST
 
-START_TEST(test_session__limit)
+TEST(test_session__limit)
 {
     struct share_member *m = NULL, *late = member_new("late");
     for (int i = 0; i < WORLD_SESSIONS; i++) {
@@ -78,26 +95,9 @@ START_TEST(test_session__limit)
     unit_client_close(&m->client);
     ck_assert_str_eq(member_fetch(late, 1), "");
 }
-END_TEST
-
-/* The leader is the only replica, so it stays. */
-START_TEST(test_ack__times_out_early_on_a_stalled_disk)
-{
-    world_move_to(0);
-    struct share_member *m = member_new("a");
-    world_produce(0, 1, 10);
-    member_fetch(m, 5);
-    uint64_t began = sim_now_ns(world.sim);
-    sim_disk_stall(world.brokers[0].node, UINT64_MAX);
-    ck_assert_int_eq(member_try_ack(m, 0, 1, SHARE_ACK_ACCEPT),
-                     KAFKA_REQUEST_TIMED_OUT);
-    ck_assert_uint_lt(sim_now_ns(world.sim) - began, 5 * SIM_S);
-    sim_disk_stall(world.brokers[0].node, 0);
-}
-END_TEST
 
 /* franz-go 754bc349 */
-START_TEST(test_session__a_forgotten_partition_is_only_acknowledged)
+TEST(test_session__a_forgotten_partition_is_only_acknowledged)
 {
     struct share_member *m = member_new("a");
     int32_t zero = 0;
@@ -112,9 +112,8 @@ START_TEST(test_session__a_forgotten_partition_is_only_acknowledged)
     ck_assert_int_eq(m->response.n_responses, 1);
     ck_assert_str_eq(member_fetch(member_new("b"), 3), "0-1:2 5-5:1");
 }
-END_TEST
 
-START_TEST(test_fetch__max_records_spans_partitions_which_take_turns)
+TEST(test_fetch__max_records_spans_partitions_which_take_turns)
 {
     struct share_member *m = member_new("a");
     m->topic.n_partitions = WORLD_PARTITIONS;
@@ -128,7 +127,25 @@ START_TEST(test_fetch__max_records_spans_partitions_which_take_turns)
     }
     ck_assert_str_eq(member_fetch(m, 14), "4-9:1 4-9:1 4-5:1");
 }
-END_TEST
+
+/* KAFKA-19227. Also covers KAFKA-19389, because world_end checks for leaked
+ * buffers. */
+TEST(test_fetch__wakes_for_records_and_for_free_locks)
+{
+    struct share_member *a = member_new("a"), *b = member_new("b");
+    world_set_group("share.partition.max.record.locks", "100");
+    member_send(a, 500, LONG_WAIT_MS);
+    world_produce(0, 1, 300);
+    ck_assert_str_eq(receive_within(a, 0), "0-99:1");
+    member_piggyback(a, 1, 99, SHARE_ACK_ACCEPT);
+    member_send(a, 500, LONG_WAIT_MS);
+    ck_assert_str_eq(receive_within(a, 100), "100-198:1");
+    member_send(b, 500, LONG_WAIT_MS);
+    expect_waiting(b, 5000);
+    member_ack(a, 100, 109, SHARE_ACK_ACCEPT);
+    ck_assert_str_eq(receive_within(b, 100), "199-208:1");
+    member_send(b, 500, LONG_WAIT_MS); /* must not delay the broker's stop */
+}
 
 static uint64_t count_visits(void)
 {
@@ -153,7 +170,7 @@ static struct share_member *member_of_all_partitions(void)
     return m;
 }
 
-START_TEST(test_fetch__skips_idle_partitions)
+TEST(test_fetch__skips_idle_partitions)
 {
     struct share_member *m = member_of_all_partitions();
     world_produce(0, 1, 10);
@@ -167,9 +184,8 @@ START_TEST(test_fetch__skips_idle_partitions)
     world_produce(2, 1, 3);
     ck_assert_str_eq(member_fetch(m, 100), "4-9:1 0-2:1");
 }
-END_TEST
 
-START_TEST(test_fetch__reports_a_deleted_idle_partition_at_once)
+TEST(test_fetch__reports_a_deleted_idle_partition_at_once)
 {
     struct share_member *m = member_of_all_partitions();
     world_set_cluster("topic.delete.grace.ms", "3600000");
@@ -178,29 +194,8 @@ START_TEST(test_fetch__reports_a_deleted_idle_partition_at_once)
     member_send(m, 1, LONG_WAIT_MS);
     ck_assert_str_eq(receive_within(m, 20), "UNKNOWN_TOPIC_ID");
 }
-END_TEST
 
-/* KAFKA-19227. Also covers KAFKA-19389, because world_end checks for leaked
- * buffers. */
-START_TEST(test_fetch__wakes_for_records_and_for_free_locks)
-{
-    struct share_member *a = member_new("a"), *b = member_new("b");
-    world_set_group("share.partition.max.record.locks", "100");
-    member_send(a, 500, LONG_WAIT_MS);
-    world_produce(0, 1, 300);
-    ck_assert_str_eq(receive_within(a, 0), "0-99:1");
-    member_piggyback(a, 1, 99, SHARE_ACK_ACCEPT);
-    member_send(a, 500, LONG_WAIT_MS);
-    ck_assert_str_eq(receive_within(a, 100), "100-198:1");
-    member_send(b, 500, LONG_WAIT_MS);
-    expect_waiting(b, 5000);
-    member_ack(a, 100, 109, SHARE_ACK_ACCEPT);
-    ck_assert_str_eq(receive_within(b, 100), "199-208:1");
-    member_send(b, 500, LONG_WAIT_MS); /* must not delay the broker's stop */
-}
-END_TEST
-
-START_TEST(test_fetch__min_bytes)
+TEST(test_fetch__min_bytes)
 {
     struct share_member *m = member_new("a");
     m->request.min_bytes = 1000;
@@ -211,9 +206,8 @@ START_TEST(test_fetch__min_bytes)
     world_produce(0, 1, 100);
     ck_assert_str_eq(receive_within(m, 100), "1-101:1");
 }
-END_TEST
 
-START_TEST(test_locks__expire_on_an_idle_partition_unless_renewed)
+TEST(test_locks__expire_on_an_idle_partition_unless_renewed)
 {
     struct share_member *a = member_new("a"), *b = member_new("b");
     world_produce(0, 1, 4);
@@ -228,10 +222,9 @@ START_TEST(test_locks__expire_on_an_idle_partition_unless_renewed)
     ck_assert_str_eq(member_fetch(a, 1), "INVALID_REQUEST");
     member_ack(a, 0, 1, SHARE_ACK_ACCEPT);
 }
-END_TEST
 
 /* KAFKA-19567, franz-go 1519 */
-START_TEST(test_fetch__ends_when_leadership_moves)
+TEST(test_fetch__ends_when_leadership_moves)
 {
     struct share_member *m = member_new("a"), *lost = member_at("b", "b1:9092");
     member_fetch(m, 1);
@@ -247,7 +240,6 @@ START_TEST(test_fetch__ends_when_leadership_moves)
     WORLD_AWAIT(!partition_role(world_replica(0, "t", 0)).is_leader);
     ck_assert_str_eq(receive_within(m, 20), "NOT_LEADER_OR_FOLLOWER");
 }
-END_TEST
 
 static const char *fetch_after_reset(struct share_member *m, const char *reset)
 {
@@ -258,7 +250,7 @@ static const char *fetch_after_reset(struct share_member *m, const char *reset)
     return member_fetch(m, 100);
 }
 
-START_TEST(test_reset__is_resolved_once_at_the_first_fetch)
+TEST(test_reset__is_resolved_once_at_the_first_fetch)
 {
     struct share_member *m = member_new("a");
     world_produce(0, 1, 5);
@@ -272,10 +264,9 @@ START_TEST(test_reset__is_resolved_once_at_the_first_fetch)
     world_kill(0);
     ck_assert_str_eq(member_fetch(member_new("a"), 100), "10-14:1");
 }
-END_TEST
 
 /* KAFKA-20034 */
-START_TEST(test_state__reset_describe_and_delete)
+TEST(test_state__reset_describe_and_delete)
 {
     struct share_member *m = member_new("a");
     struct wire_str topics[] = {WIRE_STR("missing"), WIRE_STR("t")};
@@ -300,9 +291,8 @@ START_TEST(test_state__reset_describe_and_delete)
                      KAFKA_FENCED_STATE_EPOCH);
     ck_assert_str_eq(member_fetch(m, 5), "UNKNOWN_TOPIC_OR_PARTITION");
 }
-END_TEST
 
-START_TEST(test_settings__are_validated)
+TEST(test_settings__are_validated)
 {
     static const char *const wrong[][2] = {
         {"share.auto.offset.reset", "by_duration:1h"},
@@ -316,10 +306,9 @@ START_TEST(test_settings__are_validated)
                          KAFKA_INVALID_CONFIG);
     }
 }
-END_TEST
 
 /* Reads from memory (_i = 0), or from segments after a restart (1). */
-START_TEST(test_fetch__read_committed)
+TEST(test_fetch__read_committed, 0, 2)
 {
     world_set_group("share.isolation.level", "read_committed");
     WORLD_AWAIT(world_init_producer());
@@ -340,9 +329,8 @@ START_TEST(test_fetch__read_committed)
     member_send(m, 100, 0);
     ck_assert_str_eq(member_receive(m), "20-23:1");
 }
-END_TEST
 
-START_TEST(test_fetch__over_the_quota_is_delivered_and_throttled)
+TEST(test_fetch__over_the_quota_is_delivered_and_throttled)
 {
     struct alter_client_quotas_request_entity e = {WIRE_STR("client-id"),
                                                    WIRE_STR("c")};
@@ -360,9 +348,8 @@ START_TEST(test_fetch__over_the_quota_is_delivered_and_throttled)
     member_send(m, 100, 0);
     expect_waiting(m, 3000);
 }
-END_TEST
 
-START_TEST(test_delay__of_the_group_and_of_a_record)
+TEST(test_delay__of_the_group_and_of_a_record)
 {
     struct share_member *m = member_new("a");
     world_set_group("share.delivery.delay.ms", "3000");
@@ -377,9 +364,8 @@ START_TEST(test_delay__of_the_group_and_of_a_record)
     expect_waiting(m, 4800);
     ck_assert_str_eq(receive_within(m, 200), "0-0:1");
 }
-END_TEST
 
-START_TEST(test_delay__of_aborted_and_open_transactions)
+TEST(test_delay__of_aborted_and_open_transactions)
 {
     world_set_group("share.isolation.level", "read_committed");
     world_set_group("share.delivery.time.header", "at");
@@ -398,9 +384,8 @@ START_TEST(test_delay__of_aborted_and_open_transactions)
     world_end_transaction(true);
     ck_assert_str_eq(member_fetch(m, 100), "10-13:1");
 }
-END_TEST
 
-START_TEST(test_gateway__forwards_and_hides_a_failover)
+TEST(test_gateway__forwards_and_hides_a_failover)
 {
     struct share_member *a = member_at("a", "b1:9094"),
                         *b = member_at("b", "b2:9094");
@@ -416,9 +401,8 @@ START_TEST(test_gateway__forwards_and_hides_a_failover)
     ck_assert_str_eq(receive_within(b, 2000), "5-9:2");
     member_ack(b, 5, 9, SHARE_ACK_ACCEPT);
 }
-END_TEST
 
-START_TEST(test_gateway__releases_its_clients_records_when_it_stops)
+TEST(test_gateway__releases_its_clients_records_when_it_stops)
 {
     world_produce(0, 1, 10);
     ck_assert_str_eq(member_fetch(member_at("a", "b2:9094"), 100), "0-9:1");
@@ -428,7 +412,6 @@ START_TEST(test_gateway__releases_its_clients_records_when_it_stops)
     world_kill(2);
     ck_assert_str_eq(member_fetch(member_new("b"), 100), "0-9:2");
 }
-END_TEST
 
 /* Allows or denies DESCRIBE. A resource with an ACL denies all else. */
 static void set_describe(bool of_group, bool allowed)
@@ -447,7 +430,7 @@ static void set_describe(bool of_group, bool allowed)
     ck_assert_int_eq(a.results[0].error_code, KAFKA_NONE);
 }
 
-START_TEST(test_acls__on_the_topic_and_on_the_group)
+TEST(test_acls__on_the_topic_and_on_the_group, 0, 2)
 {
     bool of_group = _i == 1;
     enum kafka_error denied = of_group ? KAFKA_GROUP_AUTHORIZATION_FAILED
@@ -475,42 +458,4 @@ START_TEST(test_acls__on_the_topic_and_on_the_group)
     world_request(0, API_DESCRIBE_SHARE_STATE, 0, &q, &a);
     ck_assert_int_eq(of_group ? a.error_code : a.topics[0].error_code, denied);
     ck_assert_int_eq(of_group ? a.n_topics : a.topics[0].n_partitions, 0);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("share_fetch");
-    TCase *c = tcase_create("share_fetch");
-    tcase_set_timeout(c, 300);
-    tcase_add_checked_fixture(c, world_begin, world_end);
-    tcase_add_test(c, test_session__epochs);
-    tcase_add_test(c, test_ack__times_out_early_on_a_stalled_disk);
-    tcase_add_test(c, test_session__ends_with_the_connection_that_opened_it);
-    tcase_add_test(c, test_session__limit);
-    tcase_add_test(c, test_session__a_forgotten_partition_is_only_acknowledged);
-    tcase_add_test(c,
-                   test_fetch__max_records_spans_partitions_which_take_turns);
-    tcase_add_test(c, test_fetch__wakes_for_records_and_for_free_locks);
-    tcase_add_test(c, test_fetch__skips_idle_partitions);
-    tcase_add_test(c, test_fetch__reports_a_deleted_idle_partition_at_once);
-    tcase_add_test(c, test_fetch__min_bytes);
-    tcase_add_test(c, test_locks__expire_on_an_idle_partition_unless_renewed);
-    tcase_add_test(c, test_fetch__ends_when_leadership_moves);
-    tcase_add_test(c, test_reset__is_resolved_once_at_the_first_fetch);
-    tcase_add_test(c, test_state__reset_describe_and_delete);
-    tcase_add_test(c, test_settings__are_validated);
-    tcase_add_loop_test(c, test_fetch__read_committed, 0, 2);
-    tcase_add_test(c, test_fetch__over_the_quota_is_delivered_and_throttled);
-    tcase_add_test(c, test_delay__of_the_group_and_of_a_record);
-    tcase_add_test(c, test_delay__of_aborted_and_open_transactions);
-    tcase_add_test(c, test_gateway__forwards_and_hides_a_failover);
-    tcase_add_test(c, test_gateway__releases_its_clients_records_when_it_stops);
-    tcase_add_loop_test(c, test_acls__on_the_topic_and_on_the_group, 0, 2);
-    suite_add_tcase(suite, c);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

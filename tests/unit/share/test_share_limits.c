@@ -5,6 +5,7 @@
 #include "partition/partition_impl.h"
 #include "partition/share/share_queue.h"
 #include "schema/fetch.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/share/share_world.h"
 
 static struct partition *leader(void)
@@ -12,9 +13,12 @@ static struct partition *leader(void)
     return world_replica(world_leader("t", 0), "t", 0);
 }
 
+TEST_CASE("share_limits", .timeout = 300, .setup = world_begin,
+          .teardown = world_end);
+
 /* Each response waits for an acknowledgement, and holds its records meanwhile.
  * A shard of the gateway has memory for only one response. */
-START_TEST(test_gateway__locks_nothing_while_its_memory_is_used_up)
+TEST(test_gateway__locks_nothing_while_its_memory_is_used_up)
 {
     struct broker *gateway = world.brokers[1].broker;
     struct share_member *members[WORLD_SESSIONS];
@@ -44,7 +48,6 @@ START_TEST(test_gateway__locks_nothing_while_its_memory_is_used_up)
         ck_assert_str_ne(member_fetch(members[i], 1), "");
     }
 }
-END_TEST
 
 static void set_disk_capacity(uint64_t bytes)
 {
@@ -54,7 +57,7 @@ static void set_disk_capacity(uint64_t bytes)
     world_run_ms(5000);
 }
 
-START_TEST(test_full_disk__pauses_delivery_but_takes_acknowledgements)
+TEST(test_full_disk__pauses_delivery_but_takes_acknowledgements)
 {
     struct share_member *m = member_new("a");
     world_produce(0, 1, 10);
@@ -66,7 +69,6 @@ START_TEST(test_full_disk__pauses_delivery_but_takes_acknowledgements)
     set_disk_capacity(0);
     ck_assert_str_eq(member_fetch(member_new("b"), 5), "5-9:1");
 }
-END_TEST
 
 /* The offset after the batches of a plain Fetch. */
 static int64_t fetch_end(int64_t offset)
@@ -106,7 +108,7 @@ static bool is_flushed(int broker)
            leader()->log.last.v;
 }
 
-START_TEST(test_fetch__does_not_scan_a_long_run_of_acknowledgements)
+TEST(test_fetch__does_not_scan_a_long_run_of_acknowledgements)
 {
     const struct unit_broker *b = &world.brokers[0];
     unsigned shard =
@@ -125,11 +127,10 @@ START_TEST(test_fetch__does_not_scan_a_long_run_of_acknowledgements)
     ck_assert_int_eq(fetch_end(0), 20);
     ck_assert_int_eq(fetch_end(20), 30);
 }
-END_TEST
 
 /* A rejected initialization must write nothing, because the coordinator retries
  * for as long as the group has members. */
-START_TEST(test_initialize__of_one_group_too_many_writes_nothing)
+TEST(test_initialize__of_one_group_too_many_writes_nothing)
 {
     for (int i = 1; i < LIMIT_SHARE_GROUPS; i++) {
         const char *group = arena_printf(&world.arena, "%d", i);
@@ -146,24 +147,4 @@ START_TEST(test_initialize__of_one_group_too_many_writes_nothing)
     ck_assert_int_eq(world_call(SHARE_CALL_DELETE, "g", 0, 3, 0), KAFKA_NONE);
     ck_assert_int_eq(world_call(SHARE_CALL_INITIALIZE, "more", 0, 3, 0),
                      KAFKA_NONE);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("share_limits");
-    TCase *c = tcase_create("share_limits");
-    tcase_set_timeout(c, 300);
-    tcase_add_checked_fixture(c, world_begin, world_end);
-    tcase_add_test(c, test_gateway__locks_nothing_while_its_memory_is_used_up);
-    tcase_add_test(c,
-                   test_full_disk__pauses_delivery_but_takes_acknowledgements);
-    tcase_add_test(c, test_fetch__does_not_scan_a_long_run_of_acknowledgements);
-    tcase_add_test(c, test_initialize__of_one_group_too_many_writes_nothing);
-    suite_add_tcase(suite, c);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

@@ -5,6 +5,7 @@
 #include "partition/limits.h"
 #include "partition/partition_impl.h"
 #include "partition/share/share_window.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/share/share_world.h"
 
 /* Produces a batch with the keys 0 to n - 1. */
@@ -63,23 +64,23 @@ static void restart_all(void)
     }
 }
 
-START_TEST(test_order__failover)
+TEST_CASE("share_order", .timeout = 300, .setup = begin, .teardown = world_end);
+
+TEST(test_order__failover)
 {
     make_state();
     world_kill(0);
     expect_order();
 }
-END_TEST
 
-START_TEST(test_order__move)
+TEST(test_order__move)
 {
     make_state();
     world_move_to(1);
     expect_order();
 }
-END_TEST
 
-START_TEST(test_order__a_key_is_not_freed_before_the_commit)
+TEST(test_order__a_key_is_not_freed_before_the_commit)
 {
     struct share_member *m = make_state(), *other = member_new("c");
     ck_assert_str_eq(member_fetch(other, 100), "3-3:1");
@@ -92,9 +93,8 @@ START_TEST(test_order__a_key_is_not_freed_before_the_commit)
     world_kill(0);
     expect_order();
 }
-END_TEST
 
-START_TEST(test_order__the_commit_wakes_a_waiting_fetch)
+TEST(test_order__the_commit_wakes_a_waiting_fetch)
 {
     struct share_member *m = make_state(), *other = member_new("c");
     ck_assert_str_eq(member_fetch(other, 100), "3-3:1");
@@ -105,11 +105,10 @@ START_TEST(test_order__the_commit_wakes_a_waiting_fetch)
     ck_assert_str_eq(member_receive(other), "2-2:1");
     ck_assert_uint_lt(sim_now_ns(world.sim) - before, 200 * SIM_MS);
 }
-END_TEST
 
 /* The burst is longer than one read. In variant 1 a single record exceeds what
  * an acquisition gathers from several reads. */
-START_TEST(test_order__other_keys_overtake_a_busy_key)
+TEST(test_order__other_keys_overtake_a_busy_key, 0, 2)
 {
     struct share_member *m = member_new("a");
     int burst = _i == 0 ? 60 : 12, accepted = 0;
@@ -131,9 +130,8 @@ START_TEST(test_order__other_keys_overtake_a_busy_key)
     snprintf(busy, sizeof busy, "%d-%d:1", accepted, accepted);
     ck_assert_str_eq(await_records(m), busy);
 }
-END_TEST
 
-START_TEST(test_order__backoff)
+TEST(test_order__backoff)
 {
     struct share_member *m = make_state();
     world_set_group("share.retry.backoff.ms", "20000");
@@ -149,9 +147,8 @@ START_TEST(test_order__backoff)
     ck_assert(s.blocking_offset == 0 && s.blocked_behind == 2);
     ck_assert_str_eq(await_records(m), "0-0:3");
 }
-END_TEST
 
-START_TEST(test_order__a_dead_letter_blocks_until_it_is_written)
+TEST(test_order__a_dead_letter_blocks_until_it_is_written)
 {
     struct share_member *m = make_state();
     world_create("dlq.g", 1);
@@ -163,7 +160,6 @@ START_TEST(test_order__a_dead_letter_blocks_until_it_is_written)
     ck_assert_str_eq(await_records(m), "2-2:1");
     ck_assert_int_eq(world_stats().dead_letters, 1);
 }
-END_TEST
 
 static void roll_segments(void)
 {
@@ -179,7 +175,7 @@ static bool is_compacted(void)
 }
 
 /* Compaction removes a record that blocks others, and a blocked one. */
-START_TEST(test_order__compaction)
+TEST(test_order__compaction)
 {
     world_set_group("share.record.lock.duration.ms", "60000");
     struct share_member *m = make_state();
@@ -195,9 +191,8 @@ START_TEST(test_order__compaction)
     member_ack(m, 0, 0, SHARE_ACK_RELEASE);
     ck_assert_str_eq(await_records(m), "4-4:1");
 }
-END_TEST
 
-START_TEST(test_order__deleted_records_free_their_keys)
+TEST(test_order__deleted_records_free_their_keys)
 {
     struct share_member *m = make_state();
     ck_assert_str_eq(member_fetch(m, 100), "3-3:1");
@@ -207,9 +202,8 @@ START_TEST(test_order__deleted_records_free_their_keys)
     ck_assert_str_eq(await_records(m), "4-4:1");
     ck_assert_int_eq(world_stats().expired, 2);
 }
-END_TEST
 
-START_TEST(test_order__aborted_records_block_nothing)
+TEST(test_order__aborted_records_block_nothing)
 {
     world_set_group("share.isolation.level", "read_committed");
     WORLD_AWAIT(world_init_producer());
@@ -223,9 +217,8 @@ START_TEST(test_order__aborted_records_block_nothing)
     member_ack(m, 2, 2, SHARE_ACK_ACCEPT);
     ck_assert_str_eq(await_records(m), "6-6:1");
 }
-END_TEST
 
-START_TEST(test_order__tiered_history)
+TEST(test_order__tiered_history)
 {
     world_end();
     world_begin_with_store(
@@ -248,9 +241,8 @@ START_TEST(test_order__tiered_history)
     WORLD_AWAIT((got = member_fetch(m, 1))[0] != '\0');
     ck_assert_str_eq(got, "2-2:1");
 }
-END_TEST
 
-START_TEST(test_order__can_be_turned_off_and_on)
+TEST(test_order__can_be_turned_off_and_on)
 {
     struct share_member *m = make_state();
     ck_assert_str_eq(member_fetch(m, 100), "3-3:1");
@@ -264,7 +256,6 @@ START_TEST(test_order__can_be_turned_off_and_on)
     member_ack(m, 2, 2, SHARE_ACK_ACCEPT);
     ck_assert_str_eq(await_records(m), "6-6:1");
 }
-END_TEST
 
 /* Appends a compressed batch whose records have the same key, or none. */
 static void produce_same(const char *key, int n)
@@ -281,15 +272,14 @@ static void produce_same(const char *key, int n)
     batch_builder_free(&b);
 }
 
-START_TEST(test_order__records_without_a_key_are_unordered)
+TEST(test_order__records_without_a_key_are_unordered)
 {
     produce_same("a", 3);
     produce_same(NULL, 3);
     ck_assert_str_eq(member_fetch(member_new("a"), 100), "0-0:1 3-5:1");
 }
-END_TEST
 
-START_TEST(test_order__new_records_wait_at_the_limit)
+TEST(test_order__new_records_wait_at_the_limit)
 {
     struct share_member *m = member_new("a");
     for (int i = 0; i < 4; i++) {
@@ -306,7 +296,6 @@ START_TEST(test_order__new_records_wait_at_the_limit)
     ck_assert_str_eq(await_records(m), "1-1:1");
     ck_assert_str_eq(await_records(m), "100000-100000:1");
 }
-END_TEST
 
 #define READ_MEMORY (1 << 20)
 #define HOGS (WORLD_SESSIONS - 1)
@@ -338,7 +327,7 @@ static void fill_table(struct share_member *m)
     }
 }
 
-START_TEST(test_order__groups_share_the_memory_for_keys)
+TEST(test_order__groups_share_the_memory_for_keys)
 {
     leader_shard()->options.read_bytes_max = READ_MEMORY;
     produce_same("a", 20000);
@@ -363,7 +352,6 @@ START_TEST(test_order__groups_share_the_memory_for_keys)
     /* Idle groups give memory back. */
     WORLD_AWAIT(fetch_read_bytes(&leader_shard()->fetch) <= READ_MEMORY / 8);
 }
-END_TEST
 
 #define WINDOWS 50
 static struct share_window *windows[WINDOWS];
@@ -392,7 +380,7 @@ static void on_both_shards(void (*call)(struct env *, void *), void *arg)
     sim_node_call(world.brokers[0].node, 1, call, arg);
 }
 
-START_TEST(test_order__concurrent_reads_stay_within_the_memory)
+TEST(test_order__concurrent_reads_stay_within_the_memory)
 {
     struct partition *p = world_replica(0, "t", 0);
     leader_shard()->options.read_bytes_max = READ_MEMORY;
@@ -402,9 +390,8 @@ START_TEST(test_order__concurrent_reads_stay_within_the_memory)
     ck_assert_uint_le(fetch_read_bytes(&p->shard->fetch), READ_MEMORY);
     on_both_shards(drop_windows, p);
 }
-END_TEST
 
-START_TEST(test_order__is_rejected_with_a_time_header)
+TEST(test_order__is_rejected_with_a_time_header)
 {
     const char *header = "share.delivery.time.header";
     ck_assert_int_eq(world_try_set(true, "g", header, "at"),
@@ -414,9 +401,8 @@ START_TEST(test_order__is_rejected_with_a_time_header)
     ck_assert_int_eq(world_try_set(true, "g", "share.ordering", "key"),
                      KAFKA_INVALID_CONFIG);
 }
-END_TEST
 
-START_TEST(test_order__is_rejected_until_the_upgrade_is_finalized)
+TEST(test_order__is_rejected_until_the_upgrade_is_finalized)
 {
     static const struct levels release = {LEVEL_OLDEST, LEVEL_SCHEMAS - 1};
     world_end();
@@ -424,37 +410,4 @@ START_TEST(test_order__is_rejected_until_the_upgrade_is_finalized)
     ck_assert_int_eq(world_try_set(true, "g", "share.ordering", "key"),
                      KAFKA_INVALID_CONFIG);
     ck_assert_int_eq(world_stats().start_offset, 0);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("share_order");
-    TCase *c = tcase_create("share_order");
-    tcase_set_timeout(c, 300);
-    tcase_add_checked_fixture(c, begin, world_end);
-    tcase_add_test(c, test_order__failover);
-    tcase_add_test(c, test_order__move);
-    tcase_add_test(c, test_order__a_key_is_not_freed_before_the_commit);
-    tcase_add_test(c, test_order__the_commit_wakes_a_waiting_fetch);
-    tcase_add_loop_test(c, test_order__other_keys_overtake_a_busy_key, 0, 2);
-    tcase_add_test(c, test_order__backoff);
-    tcase_add_test(c, test_order__a_dead_letter_blocks_until_it_is_written);
-    tcase_add_test(c, test_order__compaction);
-    tcase_add_test(c, test_order__deleted_records_free_their_keys);
-    tcase_add_test(c, test_order__aborted_records_block_nothing);
-    tcase_add_test(c, test_order__tiered_history);
-    tcase_add_test(c, test_order__can_be_turned_off_and_on);
-    tcase_add_test(c, test_order__records_without_a_key_are_unordered);
-    tcase_add_test(c, test_order__new_records_wait_at_the_limit);
-    tcase_add_test(c, test_order__groups_share_the_memory_for_keys);
-    tcase_add_test(c, test_order__concurrent_reads_stay_within_the_memory);
-    tcase_add_test(c, test_order__is_rejected_with_a_time_header);
-    tcase_add_test(c, test_order__is_rejected_until_the_upgrade_is_finalized);
-    suite_add_tcase(suite, c);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

@@ -6,6 +6,7 @@
 #include "partition/limits.h"
 #include "partition/partition_impl.h"
 #include "partition/share/share_queue.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/share/share_world.h"
 
 #define JOBS 24000
@@ -136,7 +137,9 @@ static void restart_all(const struct levels *levels)
     }
 }
 
-START_TEST(test_schedule__survives_failover_compaction_moves_and_deletion)
+TEST_CASE("share_schedule", .timeout = 300, .teardown = world_end);
+
+TEST(test_schedule__survives_failover_compaction_moves_and_deletion)
 {
     begin(NULL);
     schedule(JOBS, DAY_MS / 2, DAY_MS);
@@ -178,9 +181,8 @@ START_TEST(test_schedule__survives_failover_compaction_moves_and_deletion)
     ck_assert_int_eq(drain(), left);
     ck_assert_int_eq(world_stats().lag, 0);
 }
-END_TEST
 
-START_TEST(test_schedule__is_stored_only_after_the_upgrade_is_finalized)
+TEST(test_schedule__is_stored_only_after_the_upgrade_is_finalized)
 {
     static const struct levels old = {LEVEL_OLDEST, LEVEL_LINKS};
     begin(&old);
@@ -206,10 +208,9 @@ START_TEST(test_schedule__is_stored_only_after_the_upgrade_is_finalized)
     skip_ms(3000 * DAY_MS);
     ck_assert_int_eq(drain(), 3000);
 }
-END_TEST
 
 /* A job is due every millisecond, and the member takes one at a time. */
-START_TEST(test_schedule__due_jobs_do_not_starve_higher_offsets)
+TEST(test_schedule__due_jobs_do_not_starve_higher_offsets)
 {
     begin(NULL);
     schedule(3000, 0, 1);
@@ -219,9 +220,8 @@ START_TEST(test_schedule__due_jobs_do_not_starve_higher_offsets)
         ck_assert_int_lt(i, 10);
     }
 }
-END_TEST
 
-START_TEST(test_delay__and_backoff_of_thirty_days)
+TEST(test_delay__and_backoff_of_thirty_days)
 {
     begin(NULL);
     world_set_group("share.delivery.delay.ms", "2592000000");
@@ -236,9 +236,8 @@ START_TEST(test_delay__and_backoff_of_thirty_days)
         member_ack(m, 0, 0, SHARE_ACK_RELEASE);
     }
 }
-END_TEST
 
-START_TEST(test_retention__that_ends_before_a_wait_is_reported)
+TEST(test_retention__that_ends_before_a_wait_is_reported)
 {
     begin(NULL);
     schedule(1000, 3 * DAY_MS, 0);
@@ -252,7 +251,6 @@ START_TEST(test_retention__that_ends_before_a_wait_is_reported)
     world_set_topic("t", "retention.bytes", "1000");
     WORLD_AWAIT(world_stats().limits == 1 << SHARE_LIMIT_RETENTION_BYTES);
 }
-END_TEST
 
 /* Gives other groups of t-0, whose only replica is the leader, a range for
  * every `step` offsets. With a step of 2, the offsets between them are
@@ -294,7 +292,7 @@ static uint64_t n_ranges(void)
     return share_table_range_count(&leader()->shares.table);
 }
 
-START_TEST(test_idle_groups__do_not_stop_a_group_with_members)
+TEST(test_idle_groups__do_not_stop_a_group_with_members)
 {
     begin(NULL);
     world_move_to(0);
@@ -308,9 +306,8 @@ START_TEST(test_idle_groups__do_not_stop_a_group_with_members)
     ck_assert_int_eq(drain(), 1);
     ck_assert_int_eq(world_stats().limits, 0);
 }
-END_TEST
 
-START_TEST(test_idle_groups__keep_their_times)
+TEST(test_idle_groups__keep_their_times)
 {
     begin(NULL);
     world_move_to(0);
@@ -322,9 +319,8 @@ START_TEST(test_idle_groups__keep_their_times)
     world_set_group("share.delivery.time.header", "other");
     ck_assert_int_eq(drain(), 0);
 }
-END_TEST
 
-START_TEST(test_idle_groups__report_the_jobs_that_they_do_not_index)
+TEST(test_idle_groups__report_the_jobs_that_they_do_not_index)
 {
     begin(NULL);
     world_move_to(0);
@@ -343,29 +339,4 @@ START_TEST(test_idle_groups__report_the_jobs_that_they_do_not_index)
     world_set_topic("t", "retention.ms", "-1");
     ck_assert_int_eq(drain(), 501);
     ck_assert_int_eq(world_stats().waiting, 1000);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("share_schedule");
-    TCase *c = tcase_create("share_schedule");
-    tcase_set_timeout(c, 300);
-    tcase_add_checked_fixture(c, NULL, world_end);
-    tcase_add_test(
-        c, test_schedule__survives_failover_compaction_moves_and_deletion);
-    tcase_add_test(
-        c, test_schedule__is_stored_only_after_the_upgrade_is_finalized);
-    tcase_add_test(c, test_schedule__due_jobs_do_not_starve_higher_offsets);
-    tcase_add_test(c, test_delay__and_backoff_of_thirty_days);
-    tcase_add_test(c, test_retention__that_ends_before_a_wait_is_reported);
-    tcase_add_test(c, test_idle_groups__do_not_stop_a_group_with_members);
-    tcase_add_test(c, test_idle_groups__keep_their_times);
-    tcase_add_test(c, test_idle_groups__report_the_jobs_that_they_do_not_index);
-    suite_add_tcase(suite, c);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

@@ -5,6 +5,7 @@
 #include "schema/alter_share_group_offsets.h"
 #include "schema/delete_topics.h"
 #include "schema/find_coordinator.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/share/share_world.h"
 
 /* Leaves offsets 0-9 in these states: five accepted, one rejected, two
@@ -62,17 +63,19 @@ static void roll_segments(void)
     await_flush();
 }
 
-START_TEST(test_survival__failover)
+TEST_CASE("share_survival", .timeout = 300, .setup = world_begin,
+          .teardown = world_end);
+
+TEST(test_survival__failover)
 {
     make_state();
     world_kill(0);
     expect_state();
 }
-END_TEST
 
 /* KAFKA-20330. Recovers from the WAL (_i = 0), or from a snapshot and the
  * segment index after it (1). */
-START_TEST(test_survival__power_loss)
+TEST(test_survival__power_loss, 0, 2)
 {
     if (_i == 1) {
         await_flush();
@@ -90,9 +93,8 @@ START_TEST(test_survival__power_loss)
     ck_assert_int_eq(member_try_ack(m, 2, 3, 1), KAFKA_INVALID_RECORD_STATE);
     expect_state();
 }
-END_TEST
 
-START_TEST(test_survival__an_isolated_leader_confirms_nothing)
+TEST(test_survival__an_isolated_leader_confirms_nothing)
 {
     struct share_member *m = make_state();
     sim_net_cut_both(world.sim, world.brokers[0].node, world.brokers[1].node);
@@ -105,9 +107,8 @@ START_TEST(test_survival__an_isolated_leader_confirms_nothing)
     world_move_to(0);
     expect_state();
 }
-END_TEST
 
-START_TEST(test_survival__backoff)
+TEST(test_survival__backoff)
 {
     world_set_group("share.retry.backoff.ms", "20000");
     make_state();
@@ -120,7 +121,6 @@ START_TEST(test_survival__backoff)
     sim_run_until(world.sim, due);
     ck_assert_str_eq(member_fetch(m, 10), "4-5:2");
 }
-END_TEST
 
 static bool is_compacted(int broker)
 {
@@ -128,7 +128,7 @@ static bool is_compacted(int broker)
 }
 
 /* If _i is 1, newer records replace the unfinished records (KAFKA-17351). */
-START_TEST(test_survival__compaction)
+TEST(test_survival__compaction, 0, 2)
 {
     world_set_topic("t", "cleanup.policy", "compact");
     make_state();
@@ -143,11 +143,10 @@ START_TEST(test_survival__compaction)
         WORLD_AWAIT(world_stats().start_offset == 10);
     }
 }
-END_TEST
 
 /* Delivery state survives when retention deletes the segments with its control
  * entries. */
-START_TEST(test_survival__retention)
+TEST(test_survival__retention)
 {
     make_state();
     roll_segments();
@@ -159,10 +158,9 @@ START_TEST(test_survival__retention)
     WORLD_AWAIT(world_stats().expired == 24);
     expect_totals();
 }
-END_TEST
 
 /* After the restart the entries are not in memory, so files are copied. */
-START_TEST(test_survival__replica_move)
+TEST(test_survival__replica_move, 0, 2)
 {
     make_state();
     if (_i == 1) {
@@ -174,9 +172,8 @@ START_TEST(test_survival__replica_move)
     world_move_to(2);
     expect_state();
 }
-END_TEST
 
-START_TEST(test_survival__replica_move_without_segments)
+TEST(test_survival__replica_move_without_segments)
 {
     make_state();
     world_delete_records(10);
@@ -190,7 +187,6 @@ START_TEST(test_survival__replica_move_without_segments)
     world_produce(0, 1, 2);
     ck_assert_str_eq(member_fetch(member_new("b"), 4), "10-11:1");
 }
-END_TEST
 
 static int n_corrupted;
 
@@ -204,7 +200,7 @@ static void corrupt(void *suffix, const char *path, uint64_t size)
     }
 }
 
-START_TEST(test_survival__repair)
+TEST(test_survival__repair, 0, 2)
 {
     char suffixes[][16] = {".producers", ".side"};
     await_flush();
@@ -221,7 +217,6 @@ START_TEST(test_survival__repair)
     world_move_to(2);
     expect_state();
 }
-END_TEST
 
 /* The index of the group's coordinator; negative while there is none. */
 static int find_coordinator(void)
@@ -248,7 +243,7 @@ static bool resets_to(int64_t offset)
 /* State epochs are offsets in the offsets topic, which restart at zero. The
  * test runs with each leader, so that the calls are local once and otherwise
  * remote. */
-START_TEST(test_survival__deletion_of_the_offsets_topic)
+TEST(test_survival__deletion_of_the_offsets_topic, 0, WORLD_BROKERS)
 {
     struct wire_str name = WIRE_STR("__consumer_offsets");
     struct delete_topics_request q = {
@@ -264,30 +259,4 @@ START_TEST(test_survival__deletion_of_the_offsets_topic)
     ck_assert(!resets_to(2));
     ck_assert(resets_to(3));
     ck_assert_int_eq(world_stats().start_offset, 3);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("share_survival");
-    TCase *c = tcase_create("share_survival");
-    tcase_set_timeout(c, 300);
-    tcase_add_checked_fixture(c, world_begin, world_end);
-    tcase_add_test(c, test_survival__failover);
-    tcase_add_loop_test(c, test_survival__power_loss, 0, 2);
-    tcase_add_test(c, test_survival__an_isolated_leader_confirms_nothing);
-    tcase_add_test(c, test_survival__backoff);
-    tcase_add_loop_test(c, test_survival__compaction, 0, 2);
-    tcase_add_test(c, test_survival__retention);
-    tcase_add_loop_test(c, test_survival__replica_move, 0, 2);
-    tcase_add_test(c, test_survival__replica_move_without_segments);
-    tcase_add_loop_test(c, test_survival__repair, 0, 2);
-    tcase_add_loop_test(c, test_survival__deletion_of_the_offsets_topic, 0,
-                        WORLD_BROKERS);
-    suite_add_tcase(suite, c);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

@@ -1,9 +1,7 @@
 /* The simulator's probe counts a lost disk towards a majority only for the
  * entries that were on it. */
-#include <check.h>
-#include <stdlib.h>
-
 #include "tests/sim/seen_log.h"
+#include "tests/unit/support/runner/test.h"
 
 enum { PRINT = 77 };
 
@@ -23,7 +21,7 @@ static struct seen_log two_logs(void)
     return log;
 }
 
-START_TEST(a_lost_disk_had_its_own_entries)
+TEST(a_lost_disk_had_its_own_entries)
 {
     struct seen_log log = two_logs();
     struct seen_disk lost = {.id = 11, .last = 6, .last_term = 2};
@@ -38,9 +36,8 @@ START_TEST(a_lost_disk_had_its_own_entries)
     ck_assert(!seen_log_was_on(&log, &lost, 11, 7, 3));
     seen_log_free(&log);
 }
-END_TEST
 
-START_TEST(another_replica_has_nothing_of_it)
+TEST(another_replica_has_nothing_of_it)
 {
     struct seen_log log = two_logs();
     struct seen_disk lost = {.id = 11, .last = 7, .last_term = 3};
@@ -50,9 +47,8 @@ START_TEST(another_replica_has_nothing_of_it)
     ck_assert(!seen_log_was_on(&log, &none, 11, 1, 1));
     seen_log_free(&log);
 }
-END_TEST
 
-START_TEST(what_is_not_known_does_not_count)
+TEST(what_is_not_known_does_not_count)
 {
     struct seen_log log = {.size = 0};
     struct seen_disk lost = {.id = 11, .last = 301, .last_term = 4};
@@ -63,9 +59,8 @@ START_TEST(what_is_not_known_does_not_count)
     ck_assert(!seen_log_was_on(&log, &lost, 11, 299, 0));
     seen_log_free(&log);
 }
-END_TEST
 
-START_TEST(one_entry_has_one_past)
+TEST(one_entry_has_one_past)
 {
     struct seen_log log = two_logs();
     ck_assert_int_eq(seen_log_add(&log, 6, 3, 3, PRINT), SEEN_BEFORE);
@@ -73,21 +68,4 @@ START_TEST(one_entry_has_one_past)
     ck_assert_int_eq(seen_log_add(&log, 6, 3, 2, PRINT), SEEN_OTHERWISE);
     ck_assert_int_eq(seen_log_add(&log, 6, 3, 3, PRINT + 1), SEEN_OTHERWISE);
     seen_log_free(&log);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("seen_log");
-    TCase *tc = tcase_create("seen_log");
-    tcase_add_test(tc, a_lost_disk_had_its_own_entries);
-    tcase_add_test(tc, another_replica_has_nothing_of_it);
-    tcase_add_test(tc, what_is_not_known_does_not_count);
-    tcase_add_test(tc, one_entry_has_one_past);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

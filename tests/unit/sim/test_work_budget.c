@@ -1,8 +1,7 @@
 /* 600 long jobs that continue from timers share one event loop. */
-#include <check.h>
-
 #include "base/env/loop/work_budget.h"
 #include "tests/sim/sim_env.h"
+#include "tests/unit/support/runner/test.h"
 
 #define JOBS 600
 #define PIECES 10
@@ -53,7 +52,7 @@ static void boot(struct env *env, void *arg)
     env_timer_start(&tick, 1);
 }
 
-START_TEST(test_work_budget__bounds_an_iteration_and_lets_timers_pass)
+TEST(test_work_budget__bounds_an_iteration_and_lets_timers_pass)
 {
     struct sim *sim = sim_new(1);
     sim_node_start(sim_node_add(sim, "node", 1), boot, NULL);
@@ -63,19 +62,4 @@ START_TEST(test_work_budget__bounds_an_iteration_and_lets_timers_pass)
     ck_assert(done_at_tick % JOBS > 0); /* in the middle of a round */
     ck_assert(!work_budget_has_backlog(loop));
     sim_free(sim);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("work_budget");
-    TCase *c = tcase_create("work_budget");
-    tcase_add_test(c,
-                   test_work_budget__bounds_an_iteration_and_lets_timers_pass);
-    suite_add_tcase(suite, c);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

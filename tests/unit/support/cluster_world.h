@@ -229,7 +229,7 @@ static struct node *leader(void)
     return found;
 }
 
-static void crash(struct node *n, enum sim_crash how)
+static inline void crash(struct node *n, enum sim_crash how)
 {
     n->p = n->other = NULL;
     sim_node_crash(n->sim_node, how);
@@ -523,7 +523,7 @@ static bool all_equal(void *arg)
     return true;
 }
 
-static void check_replicas(void)
+static inline void check_replicas(void)
 {
     ck_assert(sim_run_while_not(sim, all_equal, NULL, 120 * SIM_S));
     uint64_t digests[N];
@@ -554,7 +554,7 @@ static void whole_batch(void *arg, const struct dump_batch *b)
 
 /* Every replica tells the table that was produced, and its files are whole;
  * the most records that one of them has. */
-static int check_tables(void)
+static inline int check_tables(void)
 {
     static const struct dump_ops ops = {.batch = whole_batch};
     int64_t newest[KEYS];

@@ -1,16 +1,16 @@
 /* Which failures of the object store keep a starting broker from being ready.
  */
-#include <check.h>
-#include <stdlib.h>
-
 #include "broker/tier/store_gate.h"
+#include "tests/unit/support/runner/test.h"
 
 static enum store_gate after_start(struct store_facts facts)
 {
     return store_gate_next(STORE_GATE_CHECKING, &facts);
 }
 
-START_TEST(test_start__wrong_settings_block_and_an_outage_does_not)
+TEST_CASE("all");
+
+TEST(test_start__wrong_settings_block_and_an_outage_does_not)
 {
     struct store_facts f = {0};
     ck_assert_int_eq(after_start(f), STORE_GATE_OPEN);
@@ -26,9 +26,8 @@ START_TEST(test_start__wrong_settings_block_and_an_outage_does_not)
     f.marker_missing = true;
     ck_assert_int_eq(after_start(f), STORE_GATE_WRONG_STORE);
 }
-END_TEST
 
-START_TEST(test_running__an_open_gate_stays_open)
+TEST(test_running__an_open_gate_stays_open)
 {
     const struct store_facts lost = {
         .has_tiered_topics = true, .has_url = true, .marker_missing = true};
@@ -37,19 +36,4 @@ START_TEST(test_running__an_open_gate_stays_open)
     ck_assert_int_eq(store_gate_next(STORE_GATE_WRONG_STORE, &back),
                      STORE_GATE_OPEN);
     ck_assert_int_eq(store_gate_next(STORE_GATE_OPEN, &lost), STORE_GATE_OPEN);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("store_gate");
-    TCase *tc = tcase_create("all");
-    tcase_add_test(tc, test_start__wrong_settings_block_and_an_outage_does_not);
-    tcase_add_test(tc, test_running__an_open_gate_stays_open);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

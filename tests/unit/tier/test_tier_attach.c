@@ -6,6 +6,7 @@
 #include "partition/tier/tier_object.h"
 #include "tests/sim/sim_bucket.h"
 #include "tests/unit/support/foreign_records.h"
+#include "tests/unit/support/runner/test.h"
 
 /* Each offset is a batch: of a committed (c) or aborted (a) transaction, its
  * marker (C, A), or without a transaction (p). */
@@ -202,9 +203,11 @@ static void check_history(struct node *n)
     ck_assert_str_eq(seen, ".pcc...p........p.cpc...");
 }
 
+TEST_CASE("attach", .timeout = 300, .setup = setup, .teardown = teardown);
+
 /* All brokers crash after _i / 2 Raft entries have reached the leader's log, or
  * after they were committed. */
-START_TEST(test_attach__resumes_after_a_crash)
+TEST(test_attach__resumes_after_a_crash, 0, 12)
 {
     const struct partition *p = leader()->p;
     const log_index *index = _i % 2 == 0 ? &p->log.last : &p->log.applied;
@@ -223,7 +226,6 @@ START_TEST(test_attach__resumes_after_a_crash)
         check_history(&nodes[i]);
     }
 }
-END_TEST
 
 static void call_append_filler(struct env *env, void *arg)
 {
@@ -241,7 +243,7 @@ static void call_append_filler(struct env *env, void *arg)
 }
 
 /* The leader failed between the filler and the first entry of the list. */
-START_TEST(test_attach__a_filler_never_replaces_the_history)
+TEST(test_attach__a_filler_never_replaces_the_history)
 {
     struct batch_header h;
     ck_assert_int_eq(copy(0, 0), COPY_OK);
@@ -256,17 +258,15 @@ START_TEST(test_attach__a_filler_never_replaces_the_history)
     ck_assert_int_eq(copy(OBJECTS, 0), COPY_OK);
     check_history(leader());
 }
-END_TEST
 
-START_TEST(test_attach__leaves_a_download_in_progress_alone)
+TEST(test_attach__leaves_a_download_in_progress_alone)
 {
     ck_assert_int_eq(copy(0, 4), COPY_OK);
     ck_assert_int_eq(copy(OBJECTS, 0), COPY_OK);
     ck_assert_int_eq(request.end.v, 4);
 }
-END_TEST
 
-START_TEST(test_attach__needs_a_plausible_list_and_its_store)
+TEST(test_attach__needs_a_plausible_list_and_its_store, 0, 4)
 {
     switch (_i) {
         case 0:
@@ -284,24 +284,4 @@ START_TEST(test_attach__needs_a_plausible_list_and_its_store)
     ck_assert_int_eq(copy(OBJECTS, 0), _i == 0 ? COPY_BUSY : COPY_INVALID);
     ck_assert_int_eq(request.end.v, START);
     ck_assert_int_eq(copy(0, END), COPY_OK);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("tier_attach");
-    TCase *tc = tcase_create("attach");
-    tcase_set_timeout(tc, 300);
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_loop_test(tc, test_attach__resumes_after_a_crash, 0, 12);
-    tcase_add_test(tc, test_attach__a_filler_never_replaces_the_history);
-    tcase_add_test(tc, test_attach__leaves_a_download_in_progress_alone);
-    tcase_add_loop_test(tc, test_attach__needs_a_plausible_list_and_its_store,
-                        0, 4);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

@@ -5,6 +5,7 @@
 #include "metadata/tier/owner_keys.h"
 #include "partition/tier/tier.h"
 #include "schema/free_tier.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/share/share_world.h"
 
 #define DELAY_MS 5000
@@ -166,8 +167,11 @@ static void drop_local_copies(void)
     WORLD_AWAIT(partition_local_start(leader()).v == RECORDS);
 }
 
+TEST_CASE("deletion", .timeout = 900, .setup = begin, .teardown = world_end);
+
 /* ---- expired objects and orphans ----------------------------------------- */
-START_TEST(test_sweep__a_clock_jump_does_not_shorten_the_delay)
+
+TEST(test_sweep__a_clock_jump_does_not_shorten_the_delay)
 {
     world_delete_records(20);
     for (int64_t ms = 0; ms < DELAY_MS; ms += 100) {
@@ -182,10 +186,9 @@ START_TEST(test_sweep__a_clock_jump_does_not_shorten_the_delay)
     ck_assert_int_eq(n_keys_with(".expired"), 0);
     ck_assert_int_le(n_keys_with("claim"), 2);
 }
-END_TEST
 
 /* The second range covers the objects of the first one too. */
-START_TEST(test_sweep__expired_objects_share_a_tombstone_and_keep_their_delay)
+TEST(test_sweep__expired_objects_share_a_tombstone_and_keep_their_delay)
 {
     world_delete_records(10);
     world_run_ms(DELAY_MS - 1000);
@@ -198,11 +201,10 @@ START_TEST(test_sweep__expired_objects_share_a_tombstone_and_keep_their_delay)
     expect_objects(30, RECORDS);
     ck_assert_int_eq(n_keys_with(".expired"), 0);
 }
-END_TEST
 
 /* An old range tombstone lies beyond the log start (_i = 0), or is from before
  * the term of the objects (1). It must not shorten their delay. */
-START_TEST(test_sweep__ignores_a_range_from_before_a_recovery)
+TEST(test_sweep__ignores_a_range_from_before_a_recovery, 0, 2)
 {
     char key[OBJECT_KEY_MAX];
     struct tier_entry e;
@@ -222,9 +224,8 @@ START_TEST(test_sweep__ignores_a_range_from_before_a_recovery)
     ck_assert_int_eq(n_objects(), RECORDS);
     expect_objects(20, RECORDS);
 }
-END_TEST
 
-START_TEST(test_sweep__continues_across_frequent_crashes)
+TEST(test_sweep__continues_across_frequent_crashes)
 {
     world_delete_records(20);
     for (int crashes = 0; n_objects() > 20; crashes++) {
@@ -237,7 +238,6 @@ START_TEST(test_sweep__continues_across_frequent_crashes)
     expect_objects(20, RECORDS);
     ck_assert_int_eq(tenure_of_first(), TIER_CURRENT);
 }
-END_TEST
 
 static bool has_new_object(void *arg)
 {
@@ -255,7 +255,7 @@ static void run_until_put(void)
     ck_assert_int_eq(partition_tiered_end(leader()).v, RECORDS);
 }
 
-START_TEST(test_sweep__a_crash_after_a_put_on_an_idle_partition)
+TEST(test_sweep__a_crash_after_a_put_on_an_idle_partition)
 {
     run_until_put();
     const char *orphan = key_at(RECORDS, false);
@@ -265,9 +265,8 @@ START_TEST(test_sweep__a_crash_after_a_put_on_an_idle_partition)
     expect_objects(0, RECORDS + 1);
     ck_assert_ptr_null(sim_bucket_find(world.bucket, orphan));
 }
-END_TEST
 
-START_TEST(test_sweep__a_deposed_leader_and_late_requests)
+TEST(test_sweep__a_deposed_leader_and_late_requests)
 {
     world.bucket->faults = (struct sim_bucket_faults){
         .fail_percent = 10, .garble_percent = 5, .late_ms = 10000};
@@ -280,9 +279,8 @@ START_TEST(test_sweep__a_deposed_leader_and_late_requests)
     expect_objects(5, 2 * RECORDS);
     ck_assert_int_eq(tenure_of_first(), TIER_CURRENT);
 }
-END_TEST
 
-START_TEST(test_sweep__an_upload_that_waits_for_its_commit_is_no_orphan)
+TEST(test_sweep__an_upload_that_waits_for_its_commit_is_no_orphan)
 {
     run_until_put();
     for (int i = 1; i < WORLD_BROKERS; i++) {
@@ -295,17 +293,15 @@ START_TEST(test_sweep__an_upload_that_waits_for_its_commit_is_no_orphan)
     }
     ck_assert_int_eq(partition_tiered_end(leader()).v, RECORDS);
 }
-END_TEST
 
-START_TEST(test_sweep__switching_off_empties_the_folder)
+TEST(test_sweep__switching_off_empties_the_folder)
 {
     world_set_topic("t", "remote.log.delete.on.disable", "true");
     world_set_topic("t", "remote.storage.enable", "false");
     WORLD_AWAIT(n_keys_with("/0/") == 0);
 }
-END_TEST
 
-START_TEST(test_sweep__a_missing_object_is_uploaded_again)
+TEST(test_sweep__a_missing_object_is_uploaded_again)
 {
     sim_bucket_remove(world.bucket, key_at(20, false));
     WORLD_AWAIT(key_at(20, false) != NULL);
@@ -313,10 +309,9 @@ START_TEST(test_sweep__a_missing_object_is_uploaded_again)
     expect_objects(0, RECORDS);
     ck_assert_uint_eq(report().missing.count, 0);
 }
-END_TEST
 
 /* A backup fails while the state is "faulted". */
-START_TEST(test_sweep__a_fault_ends_with_the_new_upload)
+TEST(test_sweep__a_fault_ends_with_the_new_upload)
 {
     sim_bucket_remove(world.bucket, key_at(RECORDS - 1, false));
     WORLD_AWAIT(report().missing.count == 1);
@@ -325,9 +320,8 @@ START_TEST(test_sweep__a_fault_ends_with_the_new_upload)
     ck_assert_uint_eq(report().missing.count, 1); /* no sweep since then */
     ck_assert_int_ne(state(), TIER_STATE_FAULTED);
 }
-END_TEST
 
-START_TEST(test_sweep__a_new_upload_hides_no_earlier_fault)
+TEST(test_sweep__a_new_upload_hides_no_earlier_fault)
 {
     drop_local_copies();
     world_set_topic("t", "local.retention.ms", "-2");
@@ -339,9 +333,8 @@ START_TEST(test_sweep__a_new_upload_hides_no_earlier_fault)
     upload(0);
     ck_assert_int_eq(state(), TIER_STATE_FAULTED);
 }
-END_TEST
 
-START_TEST(test_sweep__the_objects_of_a_lost_page_are_kept)
+TEST(test_sweep__the_objects_of_a_lost_page_are_kept)
 {
     drop_local_copies();
     /* Without their footers, the page cannot be rebuilt. */
@@ -356,10 +349,10 @@ START_TEST(test_sweep__the_objects_of_a_lost_page_are_kept)
     sim_bucket_remove(world.bucket, key_at(3, false));
     WORLD_AWAIT(report().missing.count == 2);
 }
-END_TEST
 
 /* ---- deleted topics ------------------------------------------------------ */
-START_TEST(test_purge__follows_the_grace_period_and_the_delay)
+
+TEST(test_purge__follows_the_grace_period_and_the_delay)
 {
     world_set_cluster("topic.delete.grace.ms", "20000");
     world_delete_topic("t");
@@ -371,29 +364,10 @@ START_TEST(test_purge__follows_the_grace_period_and_the_delay)
     WORLD_AWAIT(image_tier(image())->n_purges == 0);
     ck_assert_int_eq(n_keys_with("/0/"), 0);
 }
-END_TEST
-
-START_TEST(test_purge__lists_only_what_a_round_can_delete)
-{
-    enum { KEYS = 700 };
-    char prefix[OBJECT_KEY_MAX];
-    tier_topic_prefix(&first, &topic_id, prefix);
-    for (int i = 0; i < KEYS; i++) {
-        sim_bucket_put(world.bucket,
-                       arena_printf(&world.arena, "%s9/%d", prefix, i), "", 0);
-    }
-    world_delete_topic("t");
-    world.bucket->faults.latency_ms = 20;
-    WORLD_AWAIT(n_objects() < RECORDS);
-    uint64_t lists = world.bucket->n_requests[OBJECT_LIST];
-    WORLD_AWAIT(image_tier(image())->n_purges == 0);
-    ck_assert_uint_lt(world.bucket->n_requests[OBJECT_LIST] - lists, KEYS / 2);
-}
-END_TEST
 
 /* In the second run, the tier is frozen, and the last record is only local. It
  * stays so for a while, because the bucket is full when the disk runs low. */
-START_TEST(test_purge__a_low_disk_does_not_cost_the_history)
+TEST(test_purge__a_low_disk_does_not_cost_the_history, 0, 2)
 {
     struct data_dirs *dirs = broker_data_dirs(world.brokers[0].broker);
     const struct partition *replica = leader();
@@ -419,10 +393,27 @@ START_TEST(test_purge__a_low_disk_does_not_cost_the_history)
     ck_assert_int_eq(partition_log_start(replica).v, 0);
     expect_objects(0, RECORDS + _i);
 }
-END_TEST
+
+TEST(test_purge__lists_only_what_a_round_can_delete)
+{
+    enum { KEYS = 700 };
+    char prefix[OBJECT_KEY_MAX];
+    tier_topic_prefix(&first, &topic_id, prefix);
+    for (int i = 0; i < KEYS; i++) {
+        sim_bucket_put(world.bucket,
+                       arena_printf(&world.arena, "%s9/%d", prefix, i), "", 0);
+    }
+    world_delete_topic("t");
+    world.bucket->faults.latency_ms = 20;
+    WORLD_AWAIT(n_objects() < RECORDS);
+    uint64_t lists = world.bucket->n_requests[OBJECT_LIST];
+    WORLD_AWAIT(image_tier(image())->n_purges == 0);
+    ck_assert_uint_lt(world.bucket->n_requests[OBJECT_LIST] - lists, KEYS / 2);
+}
 
 /* ---- ownership ----------------------------------------------------------- */
-START_TEST(test_owner__restored_disks_delete_nothing_until_they_adopt)
+
+TEST(test_owner__restored_disks_delete_nothing_until_they_adopt)
 {
     struct sim_disk_copy *disks[WORLD_BROKERS];
     kill_all();
@@ -456,9 +447,8 @@ START_TEST(test_owner__restored_disks_delete_nothing_until_they_adopt)
     expect_objects(20, RECORDS + 5);
     ck_assert_uint_eq(report().unlisted, 0);
 }
-END_TEST
 
-START_TEST(test_owner__a_running_copy_prevents_purge_and_adoption)
+TEST(test_owner__a_running_copy_prevents_purge_and_adoption)
 {
     claim_as_copy();
     world_delete_topic("t");
@@ -474,10 +464,9 @@ START_TEST(test_owner__a_running_copy_prevents_purge_and_adoption)
     request_adoption();
     WORLD_AWAIT(n_keys_with("/0/") == 0);
 }
-END_TEST
 
 /* Without the marker, the controller does not look at the claims. */
-START_TEST(test_owner__a_leader_checks_the_claims_itself)
+TEST(test_owner__a_leader_checks_the_claims_itself)
 {
     char marker[OBJECT_KEY_MAX];
     tier_marker_key(&first, marker);
@@ -489,9 +478,8 @@ START_TEST(test_owner__a_leader_checks_the_claims_itself)
     ck_assert_int_eq(tenure_of_first(), TIER_CURRENT);
     ck_assert_int_eq(n_keys_with(".expired"), 0);
 }
-END_TEST
 
-START_TEST(test_owner__a_lost_marker_needs_the_operator)
+TEST(test_owner__a_lost_marker_needs_the_operator)
 {
     char marker[OBJECT_KEY_MAX];
     tier_marker_key(&first, marker);
@@ -503,7 +491,8 @@ START_TEST(test_owner__a_lost_marker_needs_the_operator)
     upload(1);
     expect_objects(20, RECORDS + 1);
 }
-END_TEST
+
+TEST_CASE("free", .timeout = 900, .setup = begin, .teardown = world_end);
 
 /* ---- a full store -------------------------------------------------------- */
 static void fill_store(void)
@@ -541,7 +530,7 @@ static int free_now(int32_t partition)
 }
 
 /* In the second run, a page of the listing takes several requests. */
-START_TEST(test_free__deletes_below_the_log_start_without_a_put)
+TEST(test_free__deletes_below_the_log_start_without_a_put, 0, 2)
 {
     fill_store();
     world_produce(0, 1, 1);
@@ -564,10 +553,9 @@ START_TEST(test_free__deletes_below_the_log_start_without_a_put)
     expect_objects(30, RECORDS + 1);
     ck_assert_int_eq(state(), TIER_STATE_OK);
 }
-END_TEST
 
 /* The new log start is inside a page, which the leader has not read before. */
-START_TEST(test_free__retention_advances_object_by_object)
+TEST(test_free__retention_advances_object_by_object)
 {
     fill_store();
     int64_t size = (int64_t)partition_tier_status(leader()).remote_bytes;
@@ -577,11 +565,10 @@ START_TEST(test_free__retention_advances_object_by_object)
     ck_assert_int_eq(free_now(0), KAFKA_NONE);
     ck_assert_int_eq(n_objects(), RECORDS - partition_log_start(leader()).v);
 }
-END_TEST
 
 /* A copy has claimed the generation, and the cluster cannot notice that while
  * the store is full (_i = 0), or had noticed it before (1). */
-START_TEST(test_free__nothing_that_a_copy_may_need)
+TEST(test_free__nothing_that_a_copy_may_need, 0, 2)
 {
     const int error = _i == 0 ? KAFKA_POLICY_VIOLATION : KAFKA_NONE;
     if (_i == 1) {
@@ -597,11 +584,10 @@ START_TEST(test_free__nothing_that_a_copy_may_need)
     ck_assert_int_eq(free_now(-1), error);
     ck_assert_int_eq(n_objects(), RECORDS);
 }
-END_TEST
 
 /* The leader is deposed while its DELETEs are in flight, and some take effect
  * after its successor has uploaded more. */
-START_TEST(test_free__a_deposed_leader_and_late_requests)
+TEST(test_free__a_deposed_leader_and_late_requests)
 {
     struct free_tier_request_partition p = {.before_offset = -1};
     struct free_tier_request_topic t = {topic_id, &p, 1};
@@ -620,9 +606,8 @@ START_TEST(test_free__a_deposed_leader_and_late_requests)
     world.bucket->faults = (struct sim_bucket_faults){0};
     expect_objects(20, RECORDS + 5);
 }
-END_TEST
 
-START_TEST(test_free__a_topic_only_after_its_purge)
+TEST(test_free__a_topic_only_after_its_purge)
 {
     fill_store();
     ck_assert_int_ne(free_now(-1), KAFKA_NONE);
@@ -636,10 +621,9 @@ START_TEST(test_free__a_topic_only_after_its_purge)
     world.bucket->faults.full = false;
     WORLD_AWAIT(image_tier(image())->n_purges == 0);
 }
-END_TEST
 
 /* The brokers stop while the store does not respond to a request. */
-START_TEST(test_free__a_silent_store_does_not_delay_a_stop)
+TEST(test_free__a_silent_store_does_not_delay_a_stop)
 {
     struct free_tier_request_partition p = {.before_offset = -1};
     struct free_tier_request_topic t = {topic_id, &p, 1};
@@ -652,54 +636,4 @@ START_TEST(test_free__a_silent_store_does_not_delay_a_stop)
     ck_assert(world.brokers[0].stopped);
     unit_broker_free(&world.brokers[0]);
     world_kill(0);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("tier_deletion");
-    TCase *c = tcase_create("deletion");
-    tcase_set_timeout(c, 900);
-    tcase_add_checked_fixture(c, begin, world_end);
-    tcase_add_test(c, test_sweep__a_clock_jump_does_not_shorten_the_delay);
-    tcase_add_test(
-        c, test_sweep__expired_objects_share_a_tombstone_and_keep_their_delay);
-    tcase_add_loop_test(c, test_sweep__ignores_a_range_from_before_a_recovery,
-                        0, 2);
-    tcase_add_test(c, test_sweep__continues_across_frequent_crashes);
-    tcase_add_test(c, test_sweep__a_crash_after_a_put_on_an_idle_partition);
-    tcase_add_test(c, test_sweep__a_deposed_leader_and_late_requests);
-    tcase_add_test(
-        c, test_sweep__an_upload_that_waits_for_its_commit_is_no_orphan);
-    tcase_add_test(c, test_sweep__switching_off_empties_the_folder);
-    tcase_add_test(c, test_sweep__a_missing_object_is_uploaded_again);
-    tcase_add_test(c, test_sweep__a_fault_ends_with_the_new_upload);
-    tcase_add_test(c, test_sweep__a_new_upload_hides_no_earlier_fault);
-    tcase_add_test(c, test_sweep__the_objects_of_a_lost_page_are_kept);
-    tcase_add_test(c, test_purge__follows_the_grace_period_and_the_delay);
-    tcase_add_loop_test(c, test_purge__a_low_disk_does_not_cost_the_history, 0,
-                        2);
-    tcase_add_test(c, test_purge__lists_only_what_a_round_can_delete);
-    tcase_add_test(c,
-                   test_owner__restored_disks_delete_nothing_until_they_adopt);
-    tcase_add_test(c, test_owner__a_running_copy_prevents_purge_and_adoption);
-    tcase_add_test(c, test_owner__a_leader_checks_the_claims_itself);
-    tcase_add_test(c, test_owner__a_lost_marker_needs_the_operator);
-    suite_add_tcase(suite, c);
-    c = tcase_create("free");
-    tcase_set_timeout(c, 900);
-    tcase_add_checked_fixture(c, begin, world_end);
-    tcase_add_loop_test(c, test_free__deletes_below_the_log_start_without_a_put,
-                        0, 2);
-    tcase_add_test(c, test_free__retention_advances_object_by_object);
-    tcase_add_loop_test(c, test_free__nothing_that_a_copy_may_need, 0, 2);
-    tcase_add_test(c, test_free__a_deposed_leader_and_late_requests);
-    tcase_add_test(c, test_free__a_topic_only_after_its_purge);
-    tcase_add_test(c, test_free__a_silent_store_does_not_delay_a_stop);
-    suite_add_tcase(suite, c);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

@@ -1,9 +1,8 @@
 /* The pure parts of deletion: the rules, their state, and the inventory. */
-#include <check.h>
-
 #include "broker/tier/inventory.h"
 #include "metadata/image/record.h"
 #include "metadata/tier/owner_keys.h"
+#include "tests/unit/support/runner/test.h"
 
 #define ID(n) ((struct uuid){{n}})
 #define COUNT(array) ((int)(sizeof(array) / sizeof *(array)))
@@ -102,7 +101,9 @@ static const struct {
      TIER_DELETE_TOMBSTONE},
 };
 
-START_TEST(test_rules__objects)
+TEST_CASE("rules", .timeout = 900, .setup = begin, .teardown = end);
+
+TEST(test_rules__objects, 0, COUNT(OBJECTS))
 {
     struct tier_sweep_facts sweep = {.generation.since_ms = 500,
                                      .timing = TIMING,
@@ -123,9 +124,8 @@ START_TEST(test_rules__objects)
     ck_assert_msg(tier_judge_object(&sweep, &object) == OBJECTS[_i].verdict,
                   "%s", OBJECTS[_i].what);
 }
-END_TEST
 
-START_TEST(test_rules__freeing_is_only_below_the_log_start)
+TEST(test_rules__freeing_is_only_below_the_log_start)
 {
     struct tier_sweep_facts sweep = {.term = {5}, .log_start = 50};
     ck_assert(tier_may_free_object(&sweep, 50, (raft_term_t){5}));
@@ -136,7 +136,6 @@ START_TEST(test_rules__freeing_is_only_below_the_log_start)
     ck_assert(tier_may_free_object(&sweep, 50, (raft_term_t){6}));
     ck_assert(!tier_may_free_object(&sweep, 51, (raft_term_t){5}));
 }
-END_TEST
 
 /* ---- folders ------------------------------------------------------------- */
 /* The folders in which a topic may delete, as generation and topic: "1a 2a ".
@@ -157,7 +156,7 @@ static const char *folders_of(const char *name)
     return text;
 }
 
-START_TEST(test_rules__only_owned_folders_with_one_user)
+TEST(test_rules__only_owned_folders_with_one_user)
 {
     create('b', "x");
     create('c', "y");
@@ -177,9 +176,16 @@ START_TEST(test_rules__only_owned_folders_with_one_user)
     ck_assert_str_eq(folders_of("c"), "1c 2c ");
     ck_assert_str_eq(folders_of("g"), "1g 1v 1w 2g ");
 }
-END_TEST
 
-START_TEST(test_rules__a_failback_does_not_forget_the_sources)
+TEST(test_rules__a_fork_owns_nothing)
+{
+    record_put_cluster(&batch, &ID(8));
+    commit();
+    ck_assert_ptr_null(image_tier_generation(image));
+    ck_assert_str_eq(folders_of("a"), "");
+}
+
+TEST(test_rules__a_failback_does_not_forget_the_sources)
 {
     create('b', "x");
     create('c', "x");
@@ -188,16 +194,6 @@ START_TEST(test_rules__a_failback_does_not_forget_the_sources)
     set_ownership(TIER_ADOPTED, 1000);
     ck_assert_str_eq(folders_of("c"), "1c 2c ");
 }
-END_TEST
-
-START_TEST(test_rules__a_fork_owns_nothing)
-{
-    record_put_cluster(&batch, &ID(8));
-    commit();
-    ck_assert_ptr_null(image_tier_generation(image));
-    ck_assert_str_eq(folders_of("a"), "");
-}
-END_TEST
 
 static bool purge_is_due(enum tier_tenure tenure, uint64_t clock_ms)
 {
@@ -207,7 +203,7 @@ static bool purge_is_due(enum tier_tenure tenure, uint64_t clock_ms)
                              TIMING);
 }
 
-START_TEST(test_rules__a_purge_waits_again_after_an_adoption)
+TEST(test_rules__a_purge_waits_again_after_an_adoption)
 {
     record_put_topic_tiered(&batch, &ID('a'), false);
     record_put_topic_deleted(&batch, &ID('a'));
@@ -216,9 +212,8 @@ START_TEST(test_rules__a_purge_waits_again_after_an_adoption)
     ck_assert(!purge_is_due(TIER_ADOPTED, 2000));
     ck_assert(purge_is_due(TIER_ADOPTED, 2100));
 }
-END_TEST
 
-START_TEST(test_rules__a_forced_recovery_is_remembered)
+TEST(test_rules__a_forced_recovery_is_remembered)
 {
     const struct image_move move = {.id = {ID('a'), 0},
                                     .n_target = 1,
@@ -234,7 +229,6 @@ START_TEST(test_rules__a_forced_recovery_is_remembered)
     commit();
     ck_assert_int_eq(image_tier(image)->n_recoveries, 0);
 }
-END_TEST
 
 /* ---- the inventory ------------------------------------------------------- */
 static struct tier_entry object_at(int64_t base, uint64_t nonce)
@@ -257,7 +251,7 @@ static void add(struct inventory *inventory, struct tier_entry entry,
     inventory_add(inventory, key);
 }
 
-START_TEST(test_inventory__repeated_and_foreign_keys)
+TEST(test_inventory__repeated_and_foreign_keys)
 {
     struct tier_entry entry = object_at(0, 1), foreign = entry;
     struct inventory inventory = {.folders = {entry.origin}, .n_folders = 1};
@@ -276,9 +270,8 @@ START_TEST(test_inventory__repeated_and_foreign_keys)
     ck_assert(!inventory.items[1].facts.stored);
     inventory_free(&inventory);
 }
-END_TEST
 
-START_TEST(test_inventory__a_page_is_read_only_if_its_objects_differ)
+TEST(test_inventory__a_page_is_read_only_if_its_objects_differ, 0, 4)
 {
     enum { EXACT, GAP, GAP_AND_ORPHAN, ORPHAN_PAGE };
     struct tier_entry page = object_at(0, 1);
@@ -296,29 +289,4 @@ START_TEST(test_inventory__a_page_is_read_only_if_its_objects_differ)
     inventory_sort(&inventory);
     ck_assert(inventory_matches_page(&inventory, &page) == (_i == EXACT));
     inventory_free(&inventory);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("tier_deletion_rules");
-    TCase *c = tcase_create("rules");
-    tcase_set_timeout(c, 900);
-    tcase_add_checked_fixture(c, begin, end);
-    tcase_add_loop_test(c, test_rules__objects, 0, COUNT(OBJECTS));
-    tcase_add_test(c, test_rules__freeing_is_only_below_the_log_start);
-    tcase_add_test(c, test_rules__only_owned_folders_with_one_user);
-    tcase_add_test(c, test_rules__a_fork_owns_nothing);
-    tcase_add_test(c, test_rules__a_failback_does_not_forget_the_sources);
-    tcase_add_test(c, test_rules__a_purge_waits_again_after_an_adoption);
-    tcase_add_test(c, test_rules__a_forced_recovery_is_remembered);
-    tcase_add_test(c, test_inventory__repeated_and_foreign_keys);
-    tcase_add_loop_test(
-        c, test_inventory__a_page_is_read_only_if_its_objects_differ, 0, 4);
-    suite_add_tcase(suite, c);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

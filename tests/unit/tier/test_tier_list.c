@@ -1,10 +1,10 @@
 /* The replicated list, its pages and their formats. */
-#include <check.h>
 #include <stdlib.h>
 
 #include "base/limits.h"
 #include "partition/tier/tier_list.h"
 #include "partition/tier/tier_object.h"
+#include "tests/unit/support/runner/test.h"
 
 #define OFFSETS 10 /* in each object */
 
@@ -82,7 +82,9 @@ static int find(int64_t number)
     return depth;
 }
 
-START_TEST(test_list__stays_small_with_100000_objects)
+TEST_CASE("list", .timeout = 300, .teardown = teardown);
+
+TEST(test_list__stays_small_with_100000_objects)
 {
     uint32_t most = 0;
     for (int i = 0; i < 100000; i++) {
@@ -104,9 +106,8 @@ START_TEST(test_list__stays_small_with_100000_objects)
     }
     buffer_free(&b);
 }
-END_TEST
 
-START_TEST(test_list__a_full_list_can_be_stored_and_folded)
+TEST(test_list__a_full_list_can_be_stored_and_folded)
 {
     struct buffer b = {0};
     for (uint32_t i = 0; i <= TIER_LIST_MAX; i++) {
@@ -124,9 +125,8 @@ START_TEST(test_list__a_full_list_can_be_stored_and_folded)
     ck_assert_uint_eq(list.count, TIER_LIST_MAX - TIER_PAGE_ENTRIES + 1);
     buffer_free(&b);
 }
-END_TEST
 
-START_TEST(test_list__ignores_changes_that_do_not_fit)
+TEST(test_list__ignores_changes_that_do_not_fit)
 {
     add(1, 5);
     ck_assert_uint_eq(list.count, 0);
@@ -146,9 +146,9 @@ START_TEST(test_list__ignores_changes_that_do_not_fit)
     add(0, 7);
     ck_assert_uint_eq(list.count, 1);
 }
-END_TEST
 
-START_TEST(test_list__entries_expire_while_their_page_is_written)
+TEST(test_list__entries_expire_while_their_page_is_written, 0,
+     TIER_PAGE_ENTRIES + 1)
 {
     for (int i = 0; i <= TIER_PAGE_ENTRIES; i++) {
         add(i, 0);
@@ -161,9 +161,8 @@ START_TEST(test_list__entries_expire_while_their_page_is_written)
         ck_assert_int_eq(find(i), i < TIER_PAGE_ENTRIES);
     }
 }
-END_TEST
 
-START_TEST(test_key__only_exact_keys_are_parsed)
+TEST(test_key__only_exact_keys_are_parsed, 0, 2)
 {
     struct tier_entry e = object(3), parsed;
     char key[OBJECT_KEY_MAX] = "";
@@ -181,10 +180,9 @@ START_TEST(test_key__only_exact_keys_are_parsed)
         ck_assert(!tier_key_parse(key, &parsed));
     }
 }
-END_TEST
 
 /* The largest sizes that an upload can have are valid (_i = 0). */
-START_TEST(test_page__rejects_an_oversized_object_or_footer)
+TEST(test_page__rejects_an_oversized_object_or_footer, 0, 3)
 {
     struct tier_entry entries[] = {object(0), object(1)}, e = {0};
     struct tier_page page;
@@ -196,9 +194,8 @@ START_TEST(test_page__rejects_an_oversized_object_or_footer)
                      _i == 0 ? ERR_OK : ERR_CORRUPT);
     buffer_free(&b);
 }
-END_TEST
 
-START_TEST(test_footer__rejects_a_chunk_larger_than_any_batch)
+TEST(test_footer__rejects_a_chunk_larger_than_any_batch, 0, 2)
 {
     struct tier_builder builder = {.open.size =
                                        LIMIT_ENTRY_BYTES + (uint32_t)_i};
@@ -211,30 +208,4 @@ START_TEST(test_footer__rejects_a_chunk_larger_than_any_batch)
                      _i == 0 ? ERR_OK : ERR_CORRUPT);
     tier_footer_free(&footer);
     buffer_free(&b);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("tier list");
-    TCase *tc = tcase_create("list");
-    tcase_set_timeout(tc, 300);
-    tcase_add_checked_fixture(tc, NULL, teardown);
-    tcase_add_test(tc, test_list__stays_small_with_100000_objects);
-    tcase_add_test(tc, test_list__a_full_list_can_be_stored_and_folded);
-    tcase_add_test(tc, test_list__ignores_changes_that_do_not_fit);
-    tcase_add_loop_test(tc,
-                        test_list__entries_expire_while_their_page_is_written,
-                        0, TIER_PAGE_ENTRIES + 1);
-    tcase_add_loop_test(tc, test_key__only_exact_keys_are_parsed, 0, 2);
-    tcase_add_loop_test(tc, test_page__rejects_an_oversized_object_or_footer, 0,
-                        3);
-    tcase_add_loop_test(tc, test_footer__rejects_a_chunk_larger_than_any_batch,
-                        0, 2);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

@@ -9,6 +9,7 @@
 #include "schema/list_offsets.h"
 #include "schema/redrive_share_group.h"
 #include "schema/verify_tier.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/share/share_world.h"
 
 #define SETTINGS                                             \
@@ -174,8 +175,11 @@ static struct list_offsets_response_partition list(int64_t timestamp)
     return a.topics[0].partitions[0];
 }
 
+TEST_CASE("tier_read", .timeout = 300, .teardown = world_end);
+
 /* ---- fetch --------------------------------------------------------------- */
-START_TEST(test_fetch__crosses_pages_and_tiers_despite_a_flaky_store)
+
+TEST(test_fetch__crosses_pages_and_tiers_despite_a_flaky_store)
 {
     begin(SMALL_OBJECTS);
     world_produce(0, 600, 1);
@@ -191,9 +195,8 @@ START_TEST(test_fetch__crosses_pages_and_tiers_despite_a_flaky_store)
     ck_assert_int_eq(fetch(300, 0)->error_code, KAFKA_OFFSET_OUT_OF_RANGE);
     ck_assert_int_eq(read_to(301, 610), 610);
 }
-END_TEST
 
-START_TEST(test_fetch__read_ahead_hides_the_latency)
+TEST(test_fetch__read_ahead_hides_the_latency)
 {
     int64_t took_ms[2];
     begin(SMALL_OBJECTS);
@@ -213,10 +216,9 @@ START_TEST(test_fetch__read_ahead_hides_the_latency)
     }
     ck_assert_int_lt(took_ms[1] - took_ms[0], 900);
 }
-END_TEST
 
 /* The cache holds one chunk, or with _i = 1 not even a chunk and its footer. */
-START_TEST(test_fetch__many_readers_share_a_tiny_cache)
+TEST(test_fetch__many_readers_share_a_tiny_cache, 0, 2)
 {
     enum { READERS = 12, EACH = 3 };
     struct fetch_request_partition parts[WORLD_PARTITIONS];
@@ -251,29 +253,6 @@ START_TEST(test_fetch__many_readers_share_a_tiny_cache)
         ck_assert_int_lt(round, 400);
     }
 }
-END_TEST
-
-/* The second chunk queues for so long that it may evict unread blocks. A local
- * record ends each fetch, so no reader is waiting when the first one arrives.
- */
-START_TEST(test_cache__keeps_a_chunk_until_its_reader_returns)
-{
-    struct fetch_request_partition parts[] = {at(0, 2), at(0, 0), at(0, 1)};
-    begin(SETTINGS "tier.cache.bytes=1048576\n");
-    world.value_bytes = 600000;
-    world_produce(0, 2, 1);
-    tier_all();
-    world.value_bytes = 100;
-    world_produce(0, 1, 1);
-    leader(0)->shard->tier_cache.spill_after_ms = UINT64_MAX;
-    world.bucket->faults.latency_ms = 1500;
-    int64_t start = now_ms();
-    while (advance(&fetch_many(parts, 3, 0)[1], 0) == 0) {
-        ck_assert_int_lt(now_ms() - start, 4000); /* a footer and a chunk */
-        world_run_ms(200);
-    }
-}
-END_TEST
 
 enum { MANY = 40, CHUNKS = 5 };
 
@@ -311,19 +290,6 @@ static void begin_with_many_partitions(struct fetch_request_partition *parts)
 
 enum { RECORDS = 12, RECORD_BYTES = 30000 }; /* four in a chunk */
 
-/* Fetches from `n` partitions. Returns the number of records. */
-static int replay_round(struct fetch_request_partition *parts, int n)
-{
-    const struct fetch_response_partition *a = fetch_many(parts, n, 500);
-    int records = 0;
-    for (int i = 0; i < n; i++) {
-        int64_t next = advance(&a[i], parts[i].fetch_offset);
-        records += (int)(next - parts[i].fetch_offset);
-        parts[i].fetch_offset = next;
-    }
-    return records;
-}
-
 static const struct {
     int consumers; /* each has its own partitions */
     int32_t partition_max_bytes, max_bytes;
@@ -332,32 +298,6 @@ static const struct {
                {MANY, 40000, 50 * MIB, 50},
                /* The response has room for the chunks of only one shard. */
                {1, MIB, 1000000, 200}};
-
-START_TEST(test_fetch__a_wide_replay_downloads_each_chunk_once)
-{
-    struct fetch_request_partition parts[MANY];
-    int consumers = replays[_i].consumers, each = MANY / consumers;
-    begin_with_many(parts, RECORDS, RECORD_BYTES);
-    add_layer();
-    fetch_max_bytes = replays[_i].max_bytes;
-    for (int i = 0; i < MANY; i++) {
-        parts[i].partition_max_bytes = replays[_i].partition_max_bytes;
-    }
-    for (int round = 0, left = MANY * RECORDS; left > 0; round++) {
-        struct fetch_request_partition *own =
-            parts + (size_t)(round % consumers * each);
-        if (each > 1 || own->fetch_offset < RECORDS) {
-            left -= replay_round(own, each);
-        }
-        const struct tier_cache *cache = &leader(0)->shard->tier_cache;
-        ck_assert_uint_le(cache->bytes, 1400000);
-        ck_assert_int_lt(round, 2 * MANY * RECORDS);
-        world_run_ms(replays[_i].pause_ms);
-    }
-    ck_assert_uint_lt(downloaded, MANY * RECORDS * RECORD_BYTES / 10 * 11);
-    WORLD_AWAIT(leader(0)->shard->tier_cache.spill == NULL);
-}
-END_TEST
 
 /* Reads the first batch of t-0, and waits until its chunk is on the disk. */
 static void spill_first_chunk(void)
@@ -369,56 +309,6 @@ static void spill_first_chunk(void)
     WORLD_AWAIT(cache->bytes == 0);
     ck_assert_ptr_nonnull(cache->spill);
 }
-
-/* The disk cannot read the chunk (_i = 0), or returns other bytes (1). */
-START_TEST(test_fetch__downloads_a_chunk_again_if_its_copy_is_bad)
-{
-    begin(SMALL_OBJECTS);
-    world_produce(0, 3, 1);
-    tier_all();
-    spill_first_chunk();
-    add_layer();
-    if (_i == 0) {
-        sim_disk_read_outage(world.brokers[0].node, 0, 1);
-    } else {
-        leader(0)->tier_reads.blocks->place.crc++;
-    }
-    ck_assert_int_eq(read_to(1, 3), 3);
-    ck_assert_uint_gt(downloaded, 15000);
-    ck_assert_ptr_null(leader(0)->shard->tier_cache.spill);
-    ck_assert_ptr_null(tier_read_fault(leader(0)));
-}
-END_TEST
-
-START_TEST(test_fetch__a_spilled_chunk_hides_no_loss_from_other_readers)
-{
-    char key[OBJECT_KEY_MAX];
-    begin(SMALL_OBJECTS);
-    world_produce(0, 3, 1);
-    tier_all();
-    spill_first_chunk();
-    tier_entry_key(partition_tier_list(leader(0))->entries, key);
-    sim_bucket_remove(world.bucket, key);
-    ck_assert_int_eq(list(0).error_code, KAFKA_KAFKA_STORAGE_ERROR);
-    ck_assert_ptr_nonnull(tier_read_fault(leader(0)));
-    ck_assert_int_eq(read_to(1, 3), 3);
-}
-END_TEST
-
-START_TEST(test_cache__a_spilled_chunk_is_found_after_a_fold)
-{
-    begin(SMALL_OBJECTS);
-    world_produce(0, 3, 1);
-    tier_all();
-    spill_first_chunk();
-    world_produce(0, 240, 1);
-    WORLD_AWAIT(tier_entry_is_page(partition_tier_list(leader(0))->entries));
-    WORLD_AWAIT(partition_tiered_end(leader(0)).v == 243);
-    add_layer();
-    ck_assert_int_eq(advance(fetch(1, 0), 1), 3);
-    ck_assert_uint_lt(downloaded, 15000);
-}
-END_TEST
 
 /* Sends the first request of `tier verify`, and returns how far it has got. */
 static int64_t begin_verify(void)
@@ -432,135 +322,7 @@ static int64_t begin_verify(void)
     return a.topics[0].partitions[0].next_offset;
 }
 
-START_TEST(test_cache__verify_keeps_spilled_chunks)
-{
-    begin(SMALL_OBJECTS);
-    world_produce(0, 3, 1);
-    tier_all();
-    spill_first_chunk();
-    add_layer();
-    ck_assert_int_eq(begin_verify(), -1);
-    ck_assert_uint_gt(downloaded, 15000);
-    WORLD_AWAIT(leader(0)->shard->tier_cache.bytes == 0);
-    downloaded = 0;
-    ck_assert_int_eq(read_to(1, 3), 3);
-    ck_assert_uint_lt(downloaded, 15000);
-}
-END_TEST
-
-START_TEST(test_cache__the_read_ahead_of_verify_is_not_spilled)
-{
-    begin(SMALL_OBJECTS);
-    world_produce(0, 30, 1);
-    tier_all();
-    world.bucket->faults.latency_ms = 600;
-    ck_assert_int_eq(begin_verify(), 3);
-    WORLD_AWAIT(leader(0)->shard->tier_cache.bytes == 0);
-    ck_assert_ptr_null(leader(0)->shard->tier_cache.spill);
-}
-END_TEST
-
-/* The file may hold records that have been deleted meanwhile. */
-START_TEST(test_cache__the_spill_file_is_closed_for_erasure)
-{
-    begin(SMALL_OBJECTS);
-    world_produce(0, 3, 1);
-    tier_all();
-    spill_first_chunk();
-    struct partition_shard *shard = leader(0)->shard;
-    shard->options.erase_ms = 60000; /* the client's connection must not idle */
-    world_run_ms(2 * shard->options.erase_ms + 5000);
-    ck_assert_ptr_null(shard->tier_cache.spill);
-    ck_assert_int_eq(read_to(1, 3), 3);
-}
-END_TEST
-
-/* The cache must not be what makes the replicas remove their local records. */
-START_TEST(test_fetch__spills_only_to_a_disk_with_space)
-{
-    struct fetch_request_partition part = at(0, 3);
-    uint64_t mib = 800;
-    begin(SMALL_OBJECTS);
-    world_produce(0, 6, 1);
-    tier_all();
-    spill_first_chunk();
-    const struct partition_shard *shard = leader(0)->shard;
-    while (disk_space_allows_cache(shard->options.space)) {
-        sim_disk_capacity(world.brokers[0].node, (mib -= 4) << 20);
-        world_run_ms(1000);
-    }
-    ck_assert(!disk_space_is_tight(shard->options.space));
-    part.partition_max_bytes = 1;
-    ck_assert_int_eq(advance(fetch_many(&part, 1, 0), 3), 4);
-    WORLD_AWAIT(shard->tier_cache.bytes == 0);
-    ck_assert_uint_eq(HASH_COUNT(leader(0)->tier_reads.blocks), 1);
-    while (!disk_space_is_tight(shard->options.space)) {
-        sim_disk_capacity(world.brokers[0].node, (mib -= 4) << 20);
-        world_run_ms(1000);
-    }
-    WORLD_AWAIT(shard->tier_cache.spill == NULL);
-}
-END_TEST
-
-/* The disk runs low at once, and would not without the cache. */
-START_TEST(test_fetch__the_disk_cache_causes_no_purge)
-{
-    begin(SMALL_OBJECTS);
-    world_produce(0, 6, 1);
-    tier_all();
-    spill_first_chunk();
-    struct disk_space *space = leader(0)->shard->options.space;
-    uint64_t low = disk_space_writable(space) - 2 * LIMIT_DISK_MARGIN_MAX;
-    disk_space_take(space, 0, low + 1);
-    ck_assert(disk_space_runs_low(space) && !disk_space_needs_purge(space));
-}
-END_TEST
-
-/* The partition is listed twice, so its second read need not return a batch. */
-START_TEST(test_fetch__reads_no_spilled_chunk_for_a_batch_that_cannot_fit)
-{
-    struct fetch_request_partition parts[] = {at(0, 3), at(0, 1)};
-    begin(SMALL_OBJECTS);
-    world_produce(0, 3, 1);
-    tier_all();
-    spill_first_chunk();
-    world_produce(0, 1, 1);
-    parts[1].partition_max_bytes = 100;
-    leader(0)->tier_reads.blocks->place.crc++; /* a read would drop it */
-    const struct fetch_response_partition *a = fetch_many(parts, 2, 0);
-    ck_assert(a[0].records.n > 0 && a[1].records.n <= 0);
-    ck_assert_ptr_nonnull(leader(0)->shard->tier_cache.spill);
-}
-END_TEST
-
-/* In the second run, the first repetition hangs too. */
-START_TEST(test_fetch__an_unanswered_get_is_repeated)
-{
-    begin(SMALL_OBJECTS);
-    world_produce(0, 3, 1);
-    tier_all();
-    add_layer();
-    n_hanging = 1 + _i;
-    int64_t start = now_ms();
-    ck_assert_int_eq(read_to(0, 3), 3);
-    ck_assert_int_lt(now_ms() - start, 1500 + 2000 * _i);
-}
-END_TEST
-
-START_TEST(test_fetch__a_slow_store_gets_few_repeated_requests)
-{
-    begin(SMALL_OBJECTS);
-    world_produce(0, 150, 1);
-    tier_all();
-    add_layer();
-    world.bucket->faults.latency_ms = 1500;
-    int64_t offset = 0;
-    WORLD_AWAIT((offset = read_to(offset, 150)) == 150);
-    ck_assert_uint_lt(downloaded, 150 * 5000 / 10 * 12);
-}
-END_TEST
-
-START_TEST(test_fetch__a_slow_consumer_keeps_its_unread_chunks)
+TEST(test_fetch__a_slow_consumer_keeps_its_unread_chunks, 0, 4)
 {
     static const uint64_t pause_ms[] = {0, 300, 1500, 6000};
     struct fetch_request_partition parts[MANY];
@@ -583,24 +345,8 @@ START_TEST(test_fetch__a_slow_consumer_keeps_its_unread_chunks)
     /* So small a cache may have to load the footer again for each chunk. */
     ck_assert_uint_lt(n_gets() - gets, MANY * CHUNKS * 2);
 }
-END_TEST
 
-START_TEST(test_fetch__returns_many_remote_partitions_at_once)
-{
-    struct fetch_request_partition parts[MANY];
-    int delivered = 0;
-    begin_with_many_partitions(parts);
-    (void)fetch_many(parts, MANY, 500);
-    world_run_ms(300);
-    const struct fetch_response_partition *a = fetch_many(parts, MANY, 500);
-    for (int i = 0; i < MANY; i++) {
-        delivered += (int)advance(&a[i], 0);
-    }
-    ck_assert_int_ge(delivered, MANY / 4); /* the caches hold about half */
-}
-END_TEST
-
-START_TEST(test_fetch__an_abandoned_reader_delays_others_briefly)
+TEST(test_fetch__an_abandoned_reader_delays_others_briefly, 0, 2)
 {
     struct fetch_request_partition parts[MANY];
     begin_with_many_partitions(parts);
@@ -610,10 +356,9 @@ START_TEST(test_fetch__an_abandoned_reader_delays_others_briefly)
     ck_assert_int_eq(advance(fetch(0, HANG_MS), 0), 1);
     ck_assert_int_lt(now_ms() - start, 2000);
 }
-END_TEST
 
 /* Each fetch asks for all chunks, but a local record of t-0 nearly fills it. */
-START_TEST(test_fetch__a_busy_consumer_does_not_starve_a_lookup_by_time)
+TEST(test_fetch__a_busy_consumer_does_not_starve_a_lookup_by_time)
 {
     enum { ROUNDS = 150 };
     struct fetch_request_partition parts[MANY];
@@ -641,10 +386,9 @@ START_TEST(test_fetch__a_busy_consumer_does_not_starve_a_lookup_by_time)
     ck_assert_int_eq(found.topics[0].partitions[0].error_code, KAFKA_NONE);
     ck_assert_int_eq(found.topics[0].partitions[0].offset, 0);
 }
-END_TEST
 
 /* The store hangs (_i = 0) or fails (1). The brokers stop in that state. */
-START_TEST(test_fetch__an_outage_does_not_delay_the_tail)
+TEST(test_fetch__an_outage_does_not_delay_the_tail, 0, 2)
 {
     struct fetch_request_partition parts[] = {at(0, 0), at(1, 0)};
     begin(SMALL_OBJECTS);
@@ -666,11 +410,10 @@ START_TEST(test_fetch__an_outage_does_not_delay_the_tail)
     ck_assert_int_eq(list(0).error_code, KAFKA_KAFKA_STORAGE_ERROR);
     ck_assert_ptr_null(tier_read_fault(leader(0)));
 }
-END_TEST
 
 enum harm { MISSING, TRUNCATED, WRONG_OFFSET, BAD_FOOTER, N_HARMS };
 
-START_TEST(test_fetch__stops_at_a_lost_object_until_it_is_restored)
+TEST(test_fetch__stops_at_a_lost_object_until_it_is_restored, 0, N_HARMS)
 {
     char key[OBJECT_KEY_MAX];
     int n = 40;
@@ -701,37 +444,10 @@ START_TEST(test_fetch__stops_at_a_lost_object_until_it_is_restored)
     WORLD_AWAIT(tier_read_fault(leader(0)) == NULL);
     ck_assert_int_eq(read_to(list(-2).offset, n), n);
 }
-END_TEST
-
-/* The object is restored, or its records are deleted. */
-START_TEST(test_fetch__an_archived_object_is_reported_until_it_is_resolved)
-{
-    char key[OBJECT_KEY_MAX];
-    begin(SMALL_OBJECTS);
-    world_produce(0, 40, 1);
-    tier_all();
-    struct tier_entry e = partition_tier_list(leader(0))->entries[1];
-    tier_entry_key(&e, key);
-    sim_bucket_find(world.bucket, key)->archived = true;
-    ck_assert_int_eq(read_to(0, 40), e.base.v);
-    world_run_ms(30000);
-    const char *failure = tier_read_failure(leader(0));
-    ck_assert(failure != NULL && strstr(failure, key) &&
-              strstr(failure, "InvalidObjectState"));
-    ck_assert_ptr_null(tier_read_fault(leader(0)));
-    if (_i == 0) {
-        sim_bucket_find(world.bucket, key)->archived = false;
-    } else {
-        world_delete_records(e.end.v);
-    }
-    WORLD_AWAIT(tier_read_failure(leader(0)) == NULL);
-    ck_assert_int_eq(read_to(list(-2).offset, 40), 40);
-}
-END_TEST
 
 /* The broker reads the page again every few seconds. Its objects are gone, so
  * each attempt to rebuild it fails. */
-START_TEST(test_fetch__a_corrupt_page_leaks_no_memory)
+TEST(test_fetch__a_corrupt_page_leaks_no_memory)
 {
     char key[OBJECT_KEY_MAX];
     begin(SMALL_OBJECTS);
@@ -755,9 +471,8 @@ START_TEST(test_fetch__a_corrupt_page_leaks_no_memory)
     ck_assert_uint_lt(sim_node_bytes(world.brokers[0].node),
                       before + 20 * sizeof(struct tier_page));
 }
-END_TEST
 
-START_TEST(test_fetch__continues_after_offsets_that_compaction_removed)
+TEST(test_fetch__continues_after_offsets_that_compaction_removed)
 {
     begin(SMALL_OBJECTS);
     world_set_topic("t", "segment.bytes", "65536");
@@ -779,7 +494,6 @@ START_TEST(test_fetch__continues_after_offsets_that_compaction_removed)
         ck_assert(h.record_count > 0 && h.base_offset.v == kept);
     }
 }
-END_TEST
 
 /* ---- transactions -------------------------------------------------------- */
 /* Each of the transactions has 21 offsets: its record, 19 plain records, and
@@ -799,7 +513,7 @@ static void write_transactions(int n)
     WORLD_AWAIT(partition_last_stable(leader(0)).v == (int64_t)n * 21);
 }
 
-START_TEST(test_committed__needs_only_the_footer_of_its_object)
+TEST(test_committed__needs_only_the_footer_of_its_object)
 {
     begin(SMALL_OBJECTS);
     write_transactions(4);
@@ -819,23 +533,8 @@ START_TEST(test_committed__needs_only_the_footer_of_its_object)
                   a->aborted_transactions->first_offset == part.fetch_offset);
     }
 }
-END_TEST
 
-START_TEST(test_committed__a_spilled_chunk_keeps_its_aborted_transactions)
-{
-    begin(SMALL_OBJECTS);
-    write_transactions(1);
-    tier_all();
-    spill_first_chunk();
-    world.bucket->faults.fail_percent = 100;
-    const struct fetch_response_partition *a = fetch(0, 0);
-    ck_assert_int_gt(advance(a, 0), 1);
-    ck_assert_int_eq(a->n_aborted_transactions, 1);
-    ck_assert_int_eq(a->aborted_transactions->first_offset, 0);
-}
-END_TEST
-
-START_TEST(test_committed__an_abort_spans_both_tiers)
+TEST(test_committed__an_abort_spans_both_tiers)
 {
     begin(SMALL_OBJECTS);
     world_set_topic("t", "segment.bytes", "20000");
@@ -852,10 +551,24 @@ START_TEST(test_committed__an_abort_spans_both_tiers)
     ck_assert_uint_gt(leader(0)->shard->tier_cache.bytes, 0);
     ck_assert_int_eq(fetch(20, 0)->aborted_transactions->first_offset, 0);
 }
-END_TEST
+
+TEST(test_fetch__returns_many_remote_partitions_at_once)
+{
+    struct fetch_request_partition parts[MANY];
+    int delivered = 0;
+    begin_with_many_partitions(parts);
+    (void)fetch_many(parts, MANY, 500);
+    world_run_ms(300);
+    const struct fetch_response_partition *a = fetch_many(parts, MANY, 500);
+    for (int i = 0; i < MANY; i++) {
+        delivered += (int)advance(&a[i], 0);
+    }
+    ck_assert_int_ge(delivered, MANY / 4); /* the caches hold about half */
+}
 
 /* ---- offsets and timestamps ---------------------------------------------- */
-START_TEST(test_offsets__are_the_same_before_and_after_tiering)
+
+TEST(test_offsets__are_the_same_before_and_after_tiering)
 {
     enum { QUERIES = 40 };
     struct list_offsets_response_partition before[QUERIES];
@@ -885,9 +598,8 @@ START_TEST(test_offsets__are_the_same_before_and_after_tiering)
     ck_assert_int_eq(list(-5).offset, 599);
     ck_assert_int_eq(list(-6).offset, 600);
 }
-END_TEST
 
-START_TEST(test_lag__is_estimated_without_the_store)
+TEST(test_lag__is_estimated_without_the_store)
 {
     begin(SMALL_OBJECTS);
     write_transactions(2);
@@ -905,10 +617,10 @@ START_TEST(test_lag__is_estimated_without_the_store)
     ck_assert(q.from.v == 42 && q.timestamp_ms == -1);
     ck_assert_uint_eq(n_gets(), gets);
 }
-END_TEST
 
 /* ---- share groups -------------------------------------------------------- */
-START_TEST(test_queue__an_outage_costs_no_attempt_and_delays_no_partition)
+
+TEST(test_queue__an_outage_costs_no_attempt_and_delays_no_partition)
 {
     begin(SMALL_OBJECTS);
     world_produce(0, 1, 3);
@@ -929,9 +641,8 @@ START_TEST(test_queue__an_outage_costs_no_attempt_and_delays_no_partition)
     ck_assert_str_eq(member_receive(m), "0-2:1");
     ck_assert_int_lt(now_ms() - start, 100);
 }
-END_TEST
 
-START_TEST(test_queue__delays_dead_letters_and_redrive_need_no_segment)
+TEST(test_queue__delays_dead_letters_and_redrive_need_no_segment)
 {
     struct redrive_share_group_request_range range = {0, 1};
     struct redrive_share_group_request q = {
@@ -960,10 +671,10 @@ START_TEST(test_queue__delays_dead_letters_and_redrive_need_no_segment)
     world_request(0, API_REDRIVE_SHARE_GROUP, 0, &q, &a);
     ck_assert_str_eq(member_fetch(m, 10), "0-1:1");
 }
-END_TEST
 
 /* ---- repair -------------------------------------------------------------- */
-START_TEST(test_repair__an_only_replica_takes_the_batch_from_the_store)
+
+TEST(test_repair__an_only_replica_takes_the_batch_from_the_store)
 {
     char path[LIMIT_PATH];
     begin(SMALL_OBJECTS);
@@ -985,7 +696,6 @@ START_TEST(test_repair__an_only_replica_takes_the_batch_from_the_store)
     WORLD_AWAIT(leader(0)->shard->scrub.n_repaired == 1);
     ck_assert_int_eq(read_to(0, 20), 20);
 }
-END_TEST
 
 /* ---- forced recovery ----------------------------------------------------- */
 static void call_salvage(struct env *env, void *arg)
@@ -1046,7 +756,7 @@ static void drop_last_segment(void)
 
 /* No record follows the dropped ones (_i = 0), a few do (1), or so many that
  * one page lists both (2). */
-START_TEST(test_salvage__a_lookup_by_time_finds_dropped_records)
+TEST(test_salvage__a_lookup_by_time_finds_dropped_records, 0, 3)
 {
     int64_t times[40], end = 40 + _i * _i * _i * 20;
     begin_with_both_tiers();
@@ -1064,9 +774,8 @@ START_TEST(test_salvage__a_lookup_by_time_finds_dropped_records)
     ck_assert_int_ge(list(-3).offset, 39);
     ck_assert_int_eq(list(times[39] + 1).offset, _i == 0 ? -1 : 40);
 }
-END_TEST
 
-START_TEST(test_offsets__of_local_records_need_no_store)
+TEST(test_offsets__of_local_records_need_no_store)
 {
     begin_with_both_tiers();
     world_delete_records(5);
@@ -1080,9 +789,8 @@ START_TEST(test_offsets__of_local_records_need_no_store)
     ck_assert_int_eq(list(-3).offset, 39);
     ck_assert_uint_eq(n_gets(), gets);
 }
-END_TEST
 
-START_TEST(test_salvage__dropped_records_are_fetched_like_remote_ones)
+TEST(test_salvage__dropped_records_are_fetched_like_remote_ones)
 {
     begin_with_both_tiers();
     drop_last_segment();
@@ -1096,78 +804,270 @@ START_TEST(test_salvage__dropped_records_are_fetched_like_remote_ones)
     ck_assert_int_eq(partition_local_start(leader(0)).v, 0);
     ck_assert_int_lt(now_ms() - start, 500); /* no wait for min_bytes */
 }
-END_TEST
 
-int main(void)
+/* Fetches from `n` partitions. Returns the number of records. */
+static int replay_round(struct fetch_request_partition *parts, int n)
 {
-    Suite *suite = suite_create("tier_read");
-    TCase *tc = tcase_create("tier_read");
-    tcase_set_timeout(tc, 300);
-    tcase_add_checked_fixture(tc, NULL, world_end);
-    tcase_add_test(tc,
-                   test_fetch__crosses_pages_and_tiers_despite_a_flaky_store);
-    tcase_add_test(tc, test_fetch__read_ahead_hides_the_latency);
-    tcase_add_loop_test(tc, test_fetch__many_readers_share_a_tiny_cache, 0, 2);
-    tcase_add_loop_test(tc, test_fetch__a_slow_consumer_keeps_its_unread_chunks,
-                        0, 4);
-    tcase_add_loop_test(
-        tc, test_fetch__an_abandoned_reader_delays_others_briefly, 0, 2);
-    tcase_add_test(
-        tc, test_fetch__a_busy_consumer_does_not_starve_a_lookup_by_time);
-    tcase_add_loop_test(tc, test_fetch__an_outage_does_not_delay_the_tail, 0,
-                        2);
-    tcase_add_loop_test(tc,
-                        test_fetch__stops_at_a_lost_object_until_it_is_restored,
-                        0, N_HARMS);
-    tcase_add_test(tc, test_fetch__a_corrupt_page_leaks_no_memory);
-    tcase_add_test(tc,
-                   test_fetch__continues_after_offsets_that_compaction_removed);
-    tcase_add_test(tc, test_committed__needs_only_the_footer_of_its_object);
-    tcase_add_test(tc, test_committed__an_abort_spans_both_tiers);
-    tcase_add_test(tc, test_fetch__returns_many_remote_partitions_at_once);
-    tcase_add_test(tc, test_offsets__are_the_same_before_and_after_tiering);
-    tcase_add_test(tc, test_lag__is_estimated_without_the_store);
-    tcase_add_test(
-        tc, test_queue__an_outage_costs_no_attempt_and_delays_no_partition);
-    tcase_add_test(tc,
-                   test_queue__delays_dead_letters_and_redrive_need_no_segment);
-    tcase_add_test(tc,
-                   test_repair__an_only_replica_takes_the_batch_from_the_store);
-    tcase_add_loop_test(
-        tc, test_salvage__a_lookup_by_time_finds_dropped_records, 0, 3);
-    tcase_add_test(tc, test_offsets__of_local_records_need_no_store);
-    tcase_add_test(tc,
-                   test_salvage__dropped_records_are_fetched_like_remote_ones);
-    tcase_add_loop_test(tc, test_fetch__a_wide_replay_downloads_each_chunk_once,
-                        0, sizeof replays / sizeof *replays);
-    tcase_add_loop_test(
-        tc, test_fetch__downloads_a_chunk_again_if_its_copy_is_bad, 0, 2);
-    tcase_add_test(
-        tc, test_fetch__a_spilled_chunk_hides_no_loss_from_other_readers);
-    tcase_add_test(tc, test_fetch__spills_only_to_a_disk_with_space);
-    tcase_add_test(tc, test_fetch__the_disk_cache_causes_no_purge);
-    tcase_add_test(
-        tc, test_fetch__reads_no_spilled_chunk_for_a_batch_that_cannot_fit);
-    tcase_add_loop_test(tc, test_fetch__an_unanswered_get_is_repeated, 0, 2);
-    tcase_add_test(tc, test_fetch__a_slow_store_gets_few_repeated_requests);
-    tcase_add_test(
-        tc, test_committed__a_spilled_chunk_keeps_its_aborted_transactions);
-    tcase_add_loop_test(
-        tc, test_fetch__an_archived_object_is_reported_until_it_is_resolved, 0,
-        2);
-    suite_add_tcase(suite, tc);
-    tc = tcase_create("cache");
-    tcase_set_timeout(tc, 300);
-    tcase_add_checked_fixture(tc, NULL, world_end);
-    tcase_add_test(tc, test_cache__the_spill_file_is_closed_for_erasure);
-    tcase_add_test(tc, test_cache__keeps_a_chunk_until_its_reader_returns);
-    tcase_add_test(tc, test_cache__a_spilled_chunk_is_found_after_a_fold);
-    tcase_add_test(tc, test_cache__verify_keeps_spilled_chunks);
-    tcase_add_test(tc, test_cache__the_read_ahead_of_verify_is_not_spilled);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
+    const struct fetch_response_partition *a = fetch_many(parts, n, 500);
+    int records = 0;
+    for (int i = 0; i < n; i++) {
+        int64_t next = advance(&a[i], parts[i].fetch_offset);
+        records += (int)(next - parts[i].fetch_offset);
+        parts[i].fetch_offset = next;
+    }
+    return records;
+}
+
+TEST(test_fetch__a_wide_replay_downloads_each_chunk_once, 0,
+     sizeof replays / sizeof *replays)
+{
+    struct fetch_request_partition parts[MANY];
+    int consumers = replays[_i].consumers, each = MANY / consumers;
+    begin_with_many(parts, RECORDS, RECORD_BYTES);
+    add_layer();
+    fetch_max_bytes = replays[_i].max_bytes;
+    for (int i = 0; i < MANY; i++) {
+        parts[i].partition_max_bytes = replays[_i].partition_max_bytes;
+    }
+    for (int round = 0, left = MANY * RECORDS; left > 0; round++) {
+        struct fetch_request_partition *own =
+            parts + (size_t)(round % consumers * each);
+        if (each > 1 || own->fetch_offset < RECORDS) {
+            left -= replay_round(own, each);
+        }
+        const struct tier_cache *cache = &leader(0)->shard->tier_cache;
+        ck_assert_uint_le(cache->bytes, 1400000);
+        ck_assert_int_lt(round, 2 * MANY * RECORDS);
+        world_run_ms(replays[_i].pause_ms);
+    }
+    ck_assert_uint_lt(downloaded, MANY * RECORDS * RECORD_BYTES / 10 * 11);
+    WORLD_AWAIT(leader(0)->shard->tier_cache.spill == NULL);
+}
+
+/* The disk cannot read the chunk (_i = 0), or returns other bytes (1). */
+TEST(test_fetch__downloads_a_chunk_again_if_its_copy_is_bad, 0, 2)
+{
+    begin(SMALL_OBJECTS);
+    world_produce(0, 3, 1);
+    tier_all();
+    spill_first_chunk();
+    add_layer();
+    if (_i == 0) {
+        sim_disk_read_outage(world.brokers[0].node, 0, 1);
+    } else {
+        leader(0)->tier_reads.blocks->place.crc++;
+    }
+    ck_assert_int_eq(read_to(1, 3), 3);
+    ck_assert_uint_gt(downloaded, 15000);
+    ck_assert_ptr_null(leader(0)->shard->tier_cache.spill);
+    ck_assert_ptr_null(tier_read_fault(leader(0)));
+}
+
+TEST(test_fetch__a_spilled_chunk_hides_no_loss_from_other_readers)
+{
+    char key[OBJECT_KEY_MAX];
+    begin(SMALL_OBJECTS);
+    world_produce(0, 3, 1);
+    tier_all();
+    spill_first_chunk();
+    tier_entry_key(partition_tier_list(leader(0))->entries, key);
+    sim_bucket_remove(world.bucket, key);
+    ck_assert_int_eq(list(0).error_code, KAFKA_KAFKA_STORAGE_ERROR);
+    ck_assert_ptr_nonnull(tier_read_fault(leader(0)));
+    ck_assert_int_eq(read_to(1, 3), 3);
+}
+
+/* The cache must not be what makes the replicas remove their local records. */
+TEST(test_fetch__spills_only_to_a_disk_with_space)
+{
+    struct fetch_request_partition part = at(0, 3);
+    uint64_t mib = 800;
+    begin(SMALL_OBJECTS);
+    world_produce(0, 6, 1);
+    tier_all();
+    spill_first_chunk();
+    const struct partition_shard *shard = leader(0)->shard;
+    while (disk_space_allows_cache(shard->options.space)) {
+        sim_disk_capacity(world.brokers[0].node, (mib -= 4) << 20);
+        world_run_ms(1000);
+    }
+    ck_assert(!disk_space_is_tight(shard->options.space));
+    part.partition_max_bytes = 1;
+    ck_assert_int_eq(advance(fetch_many(&part, 1, 0), 3), 4);
+    WORLD_AWAIT(shard->tier_cache.bytes == 0);
+    ck_assert_uint_eq(HASH_COUNT(leader(0)->tier_reads.blocks), 1);
+    while (!disk_space_is_tight(shard->options.space)) {
+        sim_disk_capacity(world.brokers[0].node, (mib -= 4) << 20);
+        world_run_ms(1000);
+    }
+    WORLD_AWAIT(shard->tier_cache.spill == NULL);
+}
+
+/* The disk runs low at once, and would not without the cache. */
+TEST(test_fetch__the_disk_cache_causes_no_purge)
+{
+    begin(SMALL_OBJECTS);
+    world_produce(0, 6, 1);
+    tier_all();
+    spill_first_chunk();
+    struct disk_space *space = leader(0)->shard->options.space;
+    uint64_t low = disk_space_writable(space) - 2 * LIMIT_DISK_MARGIN_MAX;
+    disk_space_take(space, 0, low + 1);
+    ck_assert(disk_space_runs_low(space) && !disk_space_needs_purge(space));
+}
+
+/* The partition is listed twice, so its second read need not return a batch. */
+TEST(test_fetch__reads_no_spilled_chunk_for_a_batch_that_cannot_fit)
+{
+    struct fetch_request_partition parts[] = {at(0, 3), at(0, 1)};
+    begin(SMALL_OBJECTS);
+    world_produce(0, 3, 1);
+    tier_all();
+    spill_first_chunk();
+    world_produce(0, 1, 1);
+    parts[1].partition_max_bytes = 100;
+    leader(0)->tier_reads.blocks->place.crc++; /* a read would drop it */
+    const struct fetch_response_partition *a = fetch_many(parts, 2, 0);
+    ck_assert(a[0].records.n > 0 && a[1].records.n <= 0);
+    ck_assert_ptr_nonnull(leader(0)->shard->tier_cache.spill);
+}
+
+/* In the second run, the first repetition hangs too. */
+TEST(test_fetch__an_unanswered_get_is_repeated, 0, 2)
+{
+    begin(SMALL_OBJECTS);
+    world_produce(0, 3, 1);
+    tier_all();
+    add_layer();
+    n_hanging = 1 + _i;
+    int64_t start = now_ms();
+    ck_assert_int_eq(read_to(0, 3), 3);
+    ck_assert_int_lt(now_ms() - start, 1500 + 2000 * _i);
+}
+
+TEST(test_fetch__a_slow_store_gets_few_repeated_requests)
+{
+    begin(SMALL_OBJECTS);
+    world_produce(0, 150, 1);
+    tier_all();
+    add_layer();
+    world.bucket->faults.latency_ms = 1500;
+    int64_t offset = 0;
+    WORLD_AWAIT((offset = read_to(offset, 150)) == 150);
+    ck_assert_uint_lt(downloaded, 150 * 5000 / 10 * 12);
+}
+
+TEST(test_committed__a_spilled_chunk_keeps_its_aborted_transactions)
+{
+    begin(SMALL_OBJECTS);
+    write_transactions(1);
+    tier_all();
+    spill_first_chunk();
+    world.bucket->faults.fail_percent = 100;
+    const struct fetch_response_partition *a = fetch(0, 0);
+    ck_assert_int_gt(advance(a, 0), 1);
+    ck_assert_int_eq(a->n_aborted_transactions, 1);
+    ck_assert_int_eq(a->aborted_transactions->first_offset, 0);
+}
+
+/* The object is restored, or its records are deleted. */
+TEST(test_fetch__an_archived_object_is_reported_until_it_is_resolved, 0, 2)
+{
+    char key[OBJECT_KEY_MAX];
+    begin(SMALL_OBJECTS);
+    world_produce(0, 40, 1);
+    tier_all();
+    struct tier_entry e = partition_tier_list(leader(0))->entries[1];
+    tier_entry_key(&e, key);
+    sim_bucket_find(world.bucket, key)->archived = true;
+    ck_assert_int_eq(read_to(0, 40), e.base.v);
+    world_run_ms(30000);
+    const char *failure = tier_read_failure(leader(0));
+    ck_assert(failure != NULL && strstr(failure, key) &&
+              strstr(failure, "InvalidObjectState"));
+    ck_assert_ptr_null(tier_read_fault(leader(0)));
+    if (_i == 0) {
+        sim_bucket_find(world.bucket, key)->archived = false;
+    } else {
+        world_delete_records(e.end.v);
+    }
+    WORLD_AWAIT(tier_read_failure(leader(0)) == NULL);
+    ck_assert_int_eq(read_to(list(-2).offset, 40), 40);
+}
+
+TEST_CASE("cache", .timeout = 300, .teardown = world_end);
+
+/* The file may hold records that have been deleted meanwhile. */
+TEST(test_cache__the_spill_file_is_closed_for_erasure)
+{
+    begin(SMALL_OBJECTS);
+    world_produce(0, 3, 1);
+    tier_all();
+    spill_first_chunk();
+    struct partition_shard *shard = leader(0)->shard;
+    shard->options.erase_ms = 60000; /* the client's connection must not idle */
+    world_run_ms(2 * shard->options.erase_ms + 5000);
+    ck_assert_ptr_null(shard->tier_cache.spill);
+    ck_assert_int_eq(read_to(1, 3), 3);
+}
+
+/* The second chunk queues for so long that it may evict unread blocks. A local
+ * record ends each fetch, so no reader is waiting when the first one arrives.
+ */
+TEST(test_cache__keeps_a_chunk_until_its_reader_returns)
+{
+    struct fetch_request_partition parts[] = {at(0, 2), at(0, 0), at(0, 1)};
+    begin(SETTINGS "tier.cache.bytes=1048576\n");
+    world.value_bytes = 600000;
+    world_produce(0, 2, 1);
+    tier_all();
+    world.value_bytes = 100;
+    world_produce(0, 1, 1);
+    leader(0)->shard->tier_cache.spill_after_ms = UINT64_MAX;
+    world.bucket->faults.latency_ms = 1500;
+    int64_t start = now_ms();
+    while (advance(&fetch_many(parts, 3, 0)[1], 0) == 0) {
+        ck_assert_int_lt(now_ms() - start, 4000); /* a footer and a chunk */
+        world_run_ms(200);
+    }
+}
+
+TEST(test_cache__a_spilled_chunk_is_found_after_a_fold)
+{
+    begin(SMALL_OBJECTS);
+    world_produce(0, 3, 1);
+    tier_all();
+    spill_first_chunk();
+    world_produce(0, 240, 1);
+    WORLD_AWAIT(tier_entry_is_page(partition_tier_list(leader(0))->entries));
+    WORLD_AWAIT(partition_tiered_end(leader(0)).v == 243);
+    add_layer();
+    ck_assert_int_eq(advance(fetch(1, 0), 1), 3);
+    ck_assert_uint_lt(downloaded, 15000);
+}
+
+TEST(test_cache__verify_keeps_spilled_chunks)
+{
+    begin(SMALL_OBJECTS);
+    world_produce(0, 3, 1);
+    tier_all();
+    spill_first_chunk();
+    add_layer();
+    ck_assert_int_eq(begin_verify(), -1);
+    ck_assert_uint_gt(downloaded, 15000);
+    WORLD_AWAIT(leader(0)->shard->tier_cache.bytes == 0);
+    downloaded = 0;
+    ck_assert_int_eq(read_to(1, 3), 3);
+    ck_assert_uint_lt(downloaded, 15000);
+}
+
+TEST(test_cache__the_read_ahead_of_verify_is_not_spilled)
+{
+    begin(SMALL_OBJECTS);
+    world_produce(0, 30, 1);
+    tier_all();
+    world.bucket->faults.latency_ms = 600;
+    ck_assert_int_eq(begin_verify(), 3);
+    WORLD_AWAIT(leader(0)->shard->tier_cache.bytes == 0);
+    ck_assert_ptr_null(leader(0)->shard->tier_cache.spill);
 }

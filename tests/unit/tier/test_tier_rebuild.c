@@ -9,7 +9,10 @@
 #include "partition/tier/rebuild/tier_chain.h"
 #include "partition/tier/tier.h"
 #include "schema/fetch.h"
+#include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/share/share_world.h"
+
+#define COUNT_OF(array) ((int)(sizeof(array) / sizeof *(array)))
 
 /* ---- choosing objects ---------------------------------------------------- */
 /* A key is "BASE-END@TERM" and a name. An upper-case name is in another folder,
@@ -72,7 +75,9 @@ static const struct {
     {0, "0-10@7A 10-15@7X 20-30@1c", "c"},
 };
 
-START_TEST(test_chain__of_a_page_has_only_committed_objects)
+TEST_CASE("chain");
+
+TEST(test_chain__of_a_page_has_only_committed_objects, 0, COUNT_OF(of_page))
 {
     const struct tier_entry page = {
         .end = {30}, .term = {5}, .page_entries = 3};
@@ -82,7 +87,6 @@ START_TEST(test_chain__of_a_page_has_only_committed_objects)
                        parse_keys(of_page[_i].keys, all), &chain);
     expect_names(&chain, of_page[_i].chosen);
 }
-END_TEST
 
 /* The snapshot's list ends at offset 10, in term 2. */
 static const struct {
@@ -111,7 +115,7 @@ static const struct {
     {0, "10-20@2a 20-30@2x 20-25@3Y", "a"},
 };
 
-START_TEST(test_chain__after_a_list_follows_one_history)
+TEST(test_chain__after_a_list_follows_one_history, 0, COUNT_OF(after_list))
 {
     const struct tier_entry last = {
         .base = {after_list[_i].start}, .end = {10}, .term = {2}};
@@ -120,9 +124,8 @@ START_TEST(test_chain__after_a_list_follows_one_history)
     tier_chain_after(&last, all, parse_keys(after_list[_i].keys, all), &chain);
     expect_names(&chain, after_list[_i].chosen);
 }
-END_TEST
 
-START_TEST(test_chain__must_have_the_size_of_its_page)
+TEST(test_chain__must_have_the_size_of_its_page, 0, 3)
 {
     const struct tier_entry page = {
         .end = {20}, .bytes = 200, .page_entries = 2};
@@ -135,7 +138,8 @@ START_TEST(test_chain__must_have_the_size_of_its_page)
     ck_assert(tier_chain_entries(&page, all, n, &entries) == (_i == 1));
     buffer_free(&entries);
 }
-END_TEST
+
+TEST_CASE("rebuild", .timeout = 900, .teardown = world_end);
 
 /* ---- the cluster --------------------------------------------------------- */
 static struct unit_client *consumer;
@@ -250,7 +254,7 @@ static void expect_readable(int64_t start, int64_t end)
 
 enum harm { LOW_PAGE_CORRUPT, HIGH_PAGE_MISSING, ALL_PAGES_MISSING, N_HARMS };
 
-START_TEST(test_rebuild__a_page_of_any_height)
+TEST(test_rebuild__a_page_of_any_height, 0, N_HARMS)
 {
     enum { RECORDS = 260 };
     begin(RECORDS);
@@ -278,10 +282,9 @@ START_TEST(test_rebuild__a_page_of_any_height)
                   e->retention_time_ms <= before.retention_time_ms);
     }
 }
-END_TEST
 
 /* No consumer reads it, so the sweep must notice the loss. */
-START_TEST(test_rebuild__a_page_whose_first_objects_have_expired)
+TEST(test_rebuild__a_page_whose_first_objects_have_expired)
 {
     begin(20);
     world_delete_records(5);
@@ -293,9 +296,8 @@ START_TEST(test_rebuild__a_page_whose_first_objects_have_expired)
     world_set_topic("t", "retention.bytes", "20000");
     WORLD_AWAIT(partition_log_start(leader()).v == 10);
 }
-END_TEST
 
-START_TEST(test_rebuild__leaves_out_the_upload_of_a_deposed_leader)
+TEST(test_rebuild__leaves_out_the_upload_of_a_deposed_leader)
 {
     char key[OBJECT_KEY_MAX];
     struct tier_entry e;
@@ -313,9 +315,8 @@ START_TEST(test_rebuild__leaves_out_the_upload_of_a_deposed_leader)
     expect_readable(0, 20);
     ck_assert_ptr_null(sim_bucket_find(world.bucket, key));
 }
-END_TEST
 
-START_TEST(test_rebuild__keeps_a_gap_for_an_object_that_is_missing_too)
+TEST(test_rebuild__keeps_a_gap_for_an_object_that_is_missing_too)
 {
     begin(20);
     restart_all();
@@ -328,9 +329,8 @@ START_TEST(test_rebuild__keeps_a_gap_for_an_object_that_is_missing_too)
     sim_bucket_put(world.bucket, object.key, object.data, object.size);
     expect_readable(0, 20);
 }
-END_TEST
 
-START_TEST(test_rebuild__a_page_that_begins_in_an_earlier_generation)
+TEST(test_rebuild__a_page_that_begins_in_an_earlier_generation)
 {
     char key[OBJECT_KEY_MAX];
     begin(6);
@@ -344,9 +344,8 @@ START_TEST(test_rebuild__a_page_that_begins_in_an_earlier_generation)
     (void)lose(0, 16);
     expect_readable(0, 20);
 }
-END_TEST
 
-START_TEST(test_rebuild__continues_after_crashes)
+TEST(test_rebuild__continues_after_crashes)
 {
     begin(20);
     (void)lose(0, 16);
@@ -358,36 +357,4 @@ START_TEST(test_rebuild__continues_after_crashes)
     }
     expect_readable(0, 20);
     WORLD_AWAIT(n_keys_with(".page") == 1);
-}
-END_TEST
-
-#define COUNT_OF(array) ((int)(sizeof(array) / sizeof *(array)))
-
-int main(void)
-{
-    Suite *suite = suite_create("tier_rebuild");
-    TCase *c = tcase_create("chain");
-    tcase_add_loop_test(c, test_chain__of_a_page_has_only_committed_objects, 0,
-                        COUNT_OF(of_page));
-    tcase_add_loop_test(c, test_chain__after_a_list_follows_one_history, 0,
-                        COUNT_OF(after_list));
-    tcase_add_loop_test(c, test_chain__must_have_the_size_of_its_page, 0, 3);
-    suite_add_tcase(suite, c);
-    c = tcase_create("rebuild");
-    tcase_set_timeout(c, 900);
-    tcase_add_checked_fixture(c, NULL, world_end);
-    tcase_add_loop_test(c, test_rebuild__a_page_of_any_height, 0, N_HARMS);
-    tcase_add_test(c, test_rebuild__a_page_whose_first_objects_have_expired);
-    tcase_add_test(c, test_rebuild__leaves_out_the_upload_of_a_deposed_leader);
-    tcase_add_test(c,
-                   test_rebuild__keeps_a_gap_for_an_object_that_is_missing_too);
-    tcase_add_test(c,
-                   test_rebuild__a_page_that_begins_in_an_earlier_generation);
-    tcase_add_test(c, test_rebuild__continues_after_crashes);
-    suite_add_tcase(suite, c);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

@@ -1,9 +1,9 @@
 /* The order of the steps of `flotilla apply` for ACLs and roles, on random
  * pairs of states. */
-#include <check.h>
 #include <stdlib.h>
 
 #include "metadata/security/roles.h"
+#include "tests/unit/support/runner/test.h"
 #include "tools/commands/apply/access_order.h"
 
 #define ROUNDS 1000
@@ -113,7 +113,9 @@ static unsigned run(const struct diff *d, struct acls *acls, bool open)
 static const struct diff_prune prune = {
     .kinds = {[SPEC_ACL] = true, [SPEC_ROLE] = true}, .prefix = ""};
 
-START_TEST(test_access_order__no_state_allows_more_than_the_ends)
+TEST_CASE("all", .timeout = 120);
+
+TEST(test_access_order__no_state_allows_more_than_the_ends, 0, 2)
 {
     const bool open = _i == 1;
     int n_rejected = 0;
@@ -145,11 +147,10 @@ START_TEST(test_access_order__no_state_allows_more_than_the_ends)
     }
     ck_assert_int_lt(n_rejected, ROUNDS / 4);
 }
-END_TEST
 
 /* The role's literal ACL becomes a prefix, while b joins and the group leaves.
  */
-START_TEST(test_access_order__a_remaining_member_keeps_its_access)
+TEST(test_access_order__a_remaining_member_keeps_its_access)
 {
     struct spec current = {.has_section[SPEC_ACL] = true}, wanted = {0};
     add_acl(&current, "Role:r", 1, ACL_ALLOW);
@@ -172,21 +173,4 @@ START_TEST(test_access_order__a_remaining_member_keeps_its_access)
     diff_free(&d);
     spec_free(&current);
     spec_free(&wanted);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("access_order");
-    TCase *tc = tcase_create("all");
-    tcase_set_timeout(tc, 120);
-    tcase_add_loop_test(
-        tc, test_access_order__no_state_allows_more_than_the_ends, 0, 2);
-    tcase_add_test(tc, test_access_order__a_remaining_member_keeps_its_access);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed != 0;
 }

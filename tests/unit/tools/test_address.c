@@ -1,11 +1,9 @@
 /* Addresses of brokers as people type them. */
-#include <check.h>
-#include <stdlib.h>
-
 #include "base/mem.h"
+#include "tests/unit/support/runner/test.h"
 #include "tools/client/address.h"
 
-START_TEST(test_address__takes_what_the_client_library_takes)
+TEST(test_address__takes_what_the_client_library_takes)
 {
     static const struct {
         const char *text, *host;
@@ -27,9 +25,8 @@ START_TEST(test_address__takes_what_the_client_library_takes)
         ck_assert(!address_next(&at, &a));
     }
 }
-END_TEST
 
-START_TEST(test_address__goes_through_a_list)
+TEST(test_address__goes_through_a_list)
 {
     static const char *const lists[] = {" a:1, b:2 ,,c:3,", "a:1;b:2;c:3",
                                         "a:1 b:2\tc:3", "a:1,b:2,c:3\r",
@@ -47,10 +44,9 @@ START_TEST(test_address__goes_through_a_list)
         mem_free(list);
     }
 }
-END_TEST
 
 /* An invalid port is rejected, and never replaced with another port. */
-START_TEST(test_address__refuses_what_is_none)
+TEST(test_address__refuses_what_is_none)
 {
     static const char *const cases[] = {"host:99999", "host:65536", "host:0",
                                         "host:",      "host:9x",    "host:-1",
@@ -63,20 +59,4 @@ START_TEST(test_address__refuses_what_is_none)
         ck_assert_msg(a.port == -1, "%s: port %d", cases[i], (int)a.port);
         ck_assert_str_eq(a.text, cases[i]);
     }
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("address");
-    TCase *tc = tcase_create("address");
-    tcase_add_test(tc, test_address__takes_what_the_client_library_takes);
-    tcase_add_test(tc, test_address__goes_through_a_list);
-    tcase_add_test(tc, test_address__refuses_what_is_none);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

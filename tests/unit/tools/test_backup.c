@@ -1,11 +1,10 @@
 /* The pure parts of a backup: the copy of a partition against a model log that
  * changes between any two requests, and the manifest. */
-#include <check.h>
-
 #include "base/codec/be.h"
 #include "base/crc32c.h"
 #include "base/prng.h"
 #include "partition/record/control_batch.h"
+#include "tests/unit/support/runner/test.h"
 #include "tools/commands/backup/log_copy.h"
 
 #define OFFSETS 3000
@@ -309,8 +308,11 @@ static int64_t append_and_back_up(int n)
     return w.sink.records - before;
 }
 
+TEST_CASE("backup", .timeout = 120);
+
 /* ---- tests --------------------------------------------------------------- */
-START_TEST(test_backup__each_snapshot_has_what_was_committed_at_its_cut)
+
+TEST(test_backup__each_snapshot_has_what_was_committed_at_its_cut, 0, 40)
 {
     int snapshots = 0;
     begin((uint64_t)_i);
@@ -328,9 +330,8 @@ START_TEST(test_backup__each_snapshot_has_what_was_committed_at_its_cut)
     ck_assert_int_gt(snapshots, 20);
     end();
 }
-END_TEST
 
-START_TEST(test_backup__only_new_records_are_copied_unless_the_log_went_back)
+TEST(test_backup__only_new_records_are_copied_unless_the_log_went_back)
 {
     begin(1);
     ck_assert_int_eq(append_and_back_up(100), 100);
@@ -342,9 +343,8 @@ START_TEST(test_backup__only_new_records_are_copied_unless_the_log_went_back)
     ck_assert_int_eq(append_and_back_up(10), 60);
     end();
 }
-END_TEST
 
-START_TEST(test_backup__tombstone_retention_is_lowered_during_the_copy)
+TEST(test_backup__tombstone_retention_is_lowered_during_the_copy)
 {
     begin(1);
     w.compacted = true;
@@ -359,7 +359,6 @@ START_TEST(test_backup__tombstone_retention_is_lowered_during_the_copy)
     check_snapshot();
     end();
 }
-END_TEST
 
 static const char *problem_of(const struct buffer *bytes, size_t size)
 {
@@ -370,7 +369,7 @@ static const char *problem_of(const struct buffer *bytes, size_t size)
     return problem;
 }
 
-START_TEST(test_backup__a_changed_manifest_is_rejected)
+TEST(test_backup__a_changed_manifest_is_rejected)
 {
     struct buffer bytes = {0};
     begin(1);
@@ -394,26 +393,4 @@ START_TEST(test_backup__a_changed_manifest_is_rejected)
                      "its contents are invalid");
     buffer_free(&bytes);
     end();
-}
-END_TEST
-
-int main(void)
-{
-    Suite *suite = suite_create("backup");
-    TCase *tc = tcase_create("backup");
-    tcase_set_timeout(tc, 120);
-    tcase_add_loop_test(
-        tc, test_backup__each_snapshot_has_what_was_committed_at_its_cut, 0,
-        40);
-    tcase_add_test(
-        tc, test_backup__only_new_records_are_copied_unless_the_log_went_back);
-    tcase_add_test(tc,
-                   test_backup__tombstone_retention_is_lowered_during_the_copy);
-    tcase_add_test(tc, test_backup__a_changed_manifest_is_rejected);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
 }

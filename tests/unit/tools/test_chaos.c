@@ -1,16 +1,16 @@
 /* The pure parts of `flotilla chaos`: the schedule, and scanning and rewriting
  * frames. */
-#include <check.h>
 #include <sys/param.h>
 
 #include "base/kafka_error.h"
 #include "schema/apis.h"
 #include "schema/share_acknowledge.h"
+#include "tests/unit/support/runner/test.h"
 #include "tools/commands/chaos/canary.h"
 #include "tools/commands/chaos/fault_schedule.h"
 #include "tools/commands/chaos/frames.h"
 
-START_TEST(test_schedule__depends_only_on_the_seed)
+TEST(test_schedule__depends_only_on_the_seed)
 {
     struct fault_schedule s[3];
     int different = 0;
@@ -26,9 +26,8 @@ START_TEST(test_schedule__depends_only_on_the_seed)
     }
     ck_assert_int_gt(different, 0);
 }
-END_TEST
 
-START_TEST(test_schedule__has_every_kind_in_the_first_fifteen_faults)
+TEST(test_schedule__has_every_kind_in_the_first_fifteen_faults)
 {
     struct fault_schedule s;
     for (uint64_t seed = 0; seed < 100; seed++) {
@@ -40,43 +39,9 @@ START_TEST(test_schedule__has_every_kind_in_the_first_fifteen_faults)
         ck_assert_uint_eq(seen, (1U << FAULT_KINDS) - 1);
     }
 }
-END_TEST
-
-START_TEST(test_schedule__of_a_list_is_that_of_release_0_4)
-{
-    struct fault_schedule s;
-    unsigned hash = 0;
-    ck_assert(fault_schedule_init(&s, 7,
-                                  "kill,pause,rolling-restart,leader,"
-                                  "coordinator,slow,reset,lost-response"));
-    for (int i = 0; i < 100; i++) {
-        struct fault f = fault_schedule_next(&s);
-        hash = hash * 31 + f.kind +
-               (unsigned)(f.calm_ms + f.duration_ms + f.broker + f.delay_ms);
-    }
-    ck_assert_uint_eq(hash, 2389383524U);
-}
-END_TEST
-
-START_TEST(test_schedule__postpones_the_faults_of_a_late_group)
-{
-    for (uint64_t seed = 0; seed < 100; seed++) {
-        struct fault_schedule s;
-        const unsigned later = FAULTS_GENERAL | FAULTS_OF_GROUPS;
-        ck_assert(fault_schedule_init(&s, seed, "all"));
-        for (int i = 0; i < 6; i++) {
-            ck_assert_int_le(fault_schedule_take(&s, FAULTS_GENERAL).kind,
-                             FAULT_LOST_RESPONSE);
-        }
-        ck_assert_int_eq(fault_schedule_take(&s, later).kind, FAULT_REBALANCE);
-        ck_assert_int_eq(fault_schedule_take(&s, later).kind,
-                         FAULT_EXPIRE_SESSION);
-    }
-}
-END_TEST
 
 /* The first Produce request has acks=0, so it gets no response. */
-START_TEST(test_frames__finds_the_write_in_pieces_of_any_size)
+TEST(test_frames__finds_the_write_in_pieces_of_any_size)
 {
     /* clang-format off */
     uint8_t requests[] = {
@@ -104,9 +69,8 @@ START_TEST(test_frames__finds_the_write_in_pieces_of_any_size)
         ck_assert_uint_lt(forwarded, 24); /* less than the next header */
     }
 }
-END_TEST
 
-START_TEST(test_frames__finds_only_a_deletion_of_the_canary)
+TEST(test_frames__finds_only_a_deletion_of_the_canary, 0, 2)
 {
     /* A DeleteTopics request for another topic comes first. */
     uint8_t requests[] =
@@ -123,9 +87,8 @@ START_TEST(test_frames__finds_only_a_deletion_of_the_canary)
         ck_assert(f.deletes_canary == deletes);
     }
 }
-END_TEST
 
-START_TEST(test_frames__counts_share_fetch_as_a_write)
+TEST(test_frames__counts_share_fetch_as_a_write)
 {
     uint8_t request[] = {0, 0, 0, 8, 0, API_SHARE_FETCH, 0, 1, 0, 0, 0, 1};
     uint8_t response[] = {0, 0, 0, 4, 0, 0, 0, 1};
@@ -134,7 +97,21 @@ START_TEST(test_frames__counts_share_fetch_as_a_write)
     ck_assert_uint_eq(
         frames_scan_responses(&f, response, sizeof response, true), 0);
 }
-END_TEST
+
+TEST(test_schedule__of_a_list_is_that_of_release_0_4)
+{
+    struct fault_schedule s;
+    unsigned hash = 0;
+    ck_assert(fault_schedule_init(&s, 7,
+                                  "kill,pause,rolling-restart,leader,"
+                                  "coordinator,slow,reset,lost-response"));
+    for (int i = 0; i < 100; i++) {
+        struct fault f = fault_schedule_next(&s);
+        hash = hash * 31 + f.kind +
+               (unsigned)(f.calm_ms + f.duration_ms + f.broker + f.delay_ms);
+    }
+    ck_assert_uint_eq(hash, 2389383524U);
+}
 
 /* An EndTxn version 1 that commits, and a response without an error. */
 struct end_txn_frames {
@@ -149,7 +126,7 @@ static const struct end_txn_frames commit = {{[3] = 24,
                                               [27] = 1},
                                              {[3] = 10, [7] = 9}};
 
-START_TEST(test_rewrite__reports_only_an_abort_that_happened)
+TEST(test_rewrite__reports_only_an_abort_that_happened, 0, 3)
 {
     static const uint8_t errors[][2] = {
         {KAFKA_NONE, KAFKA_UNKNOWN_PRODUCER_ID},
@@ -167,9 +144,8 @@ START_TEST(test_rewrite__reports_only_an_abort_that_happened)
     frames_scan_responses(&f, second.response, sizeof second.response, false);
     ck_assert_mem_eq(&second, &commit, sizeof commit);
 }
-END_TEST
 
-START_TEST(test_rewrite__never_passes_a_split_response)
+TEST(test_rewrite__never_passes_a_split_response)
 {
     for (size_t cut = 1; cut < sizeof commit.response; cut++) {
         struct end_txn_frames t = commit;
@@ -183,9 +159,8 @@ START_TEST(test_rewrite__never_passes_a_split_response)
         ck_assert(passed < 14 || t.response[13] == KAFKA_UNKNOWN_PRODUCER_ID);
     }
 }
-END_TEST
 
-START_TEST(test_rewrite__leaves_a_split_or_malformed_request_alone)
+TEST(test_rewrite__leaves_a_split_or_malformed_request_alone)
 {
     struct end_txn_frames t = commit;
     struct frames split = {.wanted = REWRITE_COMMIT}, malformed = split;
@@ -195,9 +170,8 @@ START_TEST(test_rewrite__leaves_a_split_or_malformed_request_alone)
     frames_scan_requests(&malformed, t.request, sizeof t.request);
     ck_assert(!split.rewriting && !malformed.rewriting && t.request[27] == 1);
 }
-END_TEST
 
-START_TEST(test_rewrite__releases_records_but_not_gaps)
+TEST(test_rewrite__releases_records_but_not_gaps)
 {
     /* The header of version 1, and then the body. */
     uint8_t frame[128] = {[1] = API_SHARE_ACKNOWLEDGE, [3] = 1};
@@ -226,30 +200,19 @@ START_TEST(test_rewrite__releases_records_but_not_gaps)
                      3); /* Four empty lists of tags follow. */
     ck_assert(r.n_released == 1 && r.released[0].partition == 5);
 }
-END_TEST
 
-int main(void)
+TEST(test_schedule__postpones_the_faults_of_a_late_group)
 {
-    Suite *suite = suite_create("chaos");
-    TCase *tc = tcase_create("chaos");
-    tcase_add_test(tc, test_schedule__depends_only_on_the_seed);
-    tcase_add_test(tc,
-                   test_schedule__has_every_kind_in_the_first_fifteen_faults);
-    tcase_add_test(tc, test_frames__finds_the_write_in_pieces_of_any_size);
-    tcase_add_loop_test(tc, test_frames__finds_only_a_deletion_of_the_canary, 0,
-                        2);
-    tcase_add_test(tc, test_frames__counts_share_fetch_as_a_write);
-    tcase_add_test(tc, test_schedule__of_a_list_is_that_of_release_0_4);
-    tcase_add_loop_test(tc, test_rewrite__reports_only_an_abort_that_happened,
-                        0, 3);
-    tcase_add_test(tc, test_rewrite__never_passes_a_split_response);
-    tcase_add_test(tc, test_rewrite__leaves_a_split_or_malformed_request_alone);
-    tcase_add_test(tc, test_rewrite__releases_records_but_not_gaps);
-    tcase_add_test(tc, test_schedule__postpones_the_faults_of_a_late_group);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
+    for (uint64_t seed = 0; seed < 100; seed++) {
+        struct fault_schedule s;
+        const unsigned later = FAULTS_GENERAL | FAULTS_OF_GROUPS;
+        ck_assert(fault_schedule_init(&s, seed, "all"));
+        for (int i = 0; i < 6; i++) {
+            ck_assert_int_le(fault_schedule_take(&s, FAULTS_GENERAL).kind,
+                             FAULT_LOST_RESPONSE);
+        }
+        ck_assert_int_eq(fault_schedule_take(&s, later).kind, FAULT_REBALANCE);
+        ck_assert_int_eq(fault_schedule_take(&s, later).kind,
+                         FAULT_EXPIRE_SESSION);
+    }
 }

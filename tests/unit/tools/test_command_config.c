@@ -1,10 +1,10 @@
 /* --command-config: client properties files as users write them. */
-#include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "tests/unit/support/runner/test.h"
 #include "tools/cli/cli.h"
 #include "tools/client/command_config.h"
 
@@ -46,7 +46,9 @@ static void teardown(void)
     unlink(path);
 }
 
-START_TEST(test_client_file__as_it_is_saved)
+TEST_CASE("client_file", .setup = setup, .teardown = teardown);
+
+TEST(test_client_file__as_it_is_saved)
 {
     static const char *const files[] = {
         "security.protocol=SASL_SSL\nsasl.password=a b\n",
@@ -59,9 +61,8 @@ START_TEST(test_client_file__as_it_is_saved)
                          "[security.protocol=SASL_SSL][sasl.password=a b]");
     }
 }
-END_TEST
 
-START_TEST(test_client_file__passwords_lie_elsewhere)
+TEST(test_client_file__passwords_lie_elsewhere)
 {
     setenv("FLOTILLA_TEST_WORD", "open sesame", 1);
     read_file(
@@ -76,9 +77,8 @@ START_TEST(test_client_file__passwords_lie_elsewhere)
         "EnvVarConfigProvider\n");
     ck_assert_str_eq(taken, "[sasl.username=a][sasl.password=open sesame]");
 }
-END_TEST
 
-START_TEST(test_client_file__of_an_application)
+TEST(test_client_file__of_an_application)
 {
     read_file(
         "group.id=a\ngroup.instance.id=b\ntransactional.id=c\n"
@@ -88,21 +88,4 @@ START_TEST(test_client_file__of_an_application)
     ck_assert_str_eq(taken,
                      "[acks=1][auto.offset.reset=error]"
                      "[partition.assignment.strategy=roundrobin]");
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("client_file");
-    TCase *t = tcase_create("client_file");
-    tcase_add_checked_fixture(t, setup, teardown);
-    tcase_add_test(t, test_client_file__as_it_is_saved);
-    tcase_add_test(t, test_client_file__passwords_lie_elsewhere);
-    tcase_add_test(t, test_client_file__of_an_application);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,5 +1,4 @@
 /* Config providers: values that refer to files or the environment. */
-#include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -7,6 +6,7 @@
 
 #include "base/mem.h"
 #include "config/keys.h"
+#include "tests/unit/support/runner/test.h"
 #include "tools/cli/config_providers.h"
 
 static char folder[] = "/tmp/flotilla-providers-XXXXXX";
@@ -72,7 +72,9 @@ static char *fill(const char *value)
     return providers_fill(p, text, why, sizeof why);
 }
 
-START_TEST(test_providers__give_what_is_referred_to)
+TEST_CASE("providers", .setup = setup, .teardown = teardown);
+
+TEST(test_providers__give_what_is_referred_to)
 {
     static const struct {
         const char *value, *filled;
@@ -93,11 +95,10 @@ START_TEST(test_providers__give_what_is_referred_to)
         mem_free(filled);
     }
 }
-END_TEST
 
 /* An unresolved reference is rejected, or its readable text would become the
  * password. */
-START_TEST(test_providers__else_it_is_refused)
+TEST(test_providers__else_it_is_refused)
 {
     static const struct {
         const char *value, *told;
@@ -126,7 +127,6 @@ START_TEST(test_providers__else_it_is_refused)
     ck_assert_ptr_nonnull(strstr(why, "does not list secrets"));
     mem_free(same);
 }
-END_TEST
 
 static bool takes(void *arg, const char *key, const char *value)
 {
@@ -138,7 +138,7 @@ static char *fills(void *arg, const char *value, char *text, size_t size)
     return providers_fill(arg, value, text, size);
 }
 
-START_TEST(test_providers__give_a_broker_its_values)
+TEST(test_providers__give_a_broker_its_values)
 {
     struct broker_config *c = broker_config_new();
     const struct config_elsewhere elsewhere = {takes, fills, p};
@@ -164,7 +164,6 @@ START_TEST(test_providers__give_a_broker_its_values)
     ck_assert_int_eq(e, ERR_OK);
     broker_config_free(c);
 }
-END_TEST
 
 static const char *const once_ignored[] = {
     "zookeeper.connect",
@@ -177,7 +176,8 @@ static const char *const once_ignored[] = {
     "listener.name.a.scram-sha-512.sasl.jaas.config",
 };
 
-START_TEST(test_providers__may_fail_for_keys_that_releases_ignored)
+TEST(test_providers__may_fail_for_keys_that_releases_ignored, 0,
+     sizeof once_ignored / sizeof *once_ignored)
 {
     struct broker_config *c = broker_config_new();
     const struct config_elsewhere elsewhere = {takes, fills, p};
@@ -186,24 +186,4 @@ START_TEST(test_providers__may_fail_for_keys_that_releases_ignored)
                                    NULL, why, sizeof why);
     ck_assert_msg(e == ERR_OK, "%s", why);
     broker_config_free(c);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("providers");
-    TCase *t = tcase_create("providers");
-    tcase_add_checked_fixture(t, setup, teardown);
-    tcase_add_test(t, test_providers__give_what_is_referred_to);
-    tcase_add_test(t, test_providers__else_it_is_refused);
-    tcase_add_test(t, test_providers__give_a_broker_its_values);
-    tcase_add_loop_test(t,
-                        test_providers__may_fail_for_keys_that_releases_ignored,
-                        0, sizeof once_ignored / sizeof *once_ignored);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,5 +1,4 @@
 /* Input files in various encodings yield the same lines, or an error. */
-#include <check.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -7,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "tests/unit/support/runner/test.h"
 #include "tools/cli/input.h"
 
 static char path[] = "/tmp/flotilla-input-XXXXXX";
@@ -54,7 +54,9 @@ static const char *read_file(const char *bytes, size_t n, const char *encoding)
 
 #define FILE_OF(text) text, sizeof(text) - 1
 
-START_TEST(test_lines__as_they_are_saved)
+TEST_CASE("input", .setup = setup, .teardown = teardown);
+
+TEST(test_lines__as_they_are_saved)
 {
     static const struct {
         const char *bytes;
@@ -99,9 +101,8 @@ START_TEST(test_lines__as_they_are_saved)
                       lines);
     }
 }
-END_TEST
 
-START_TEST(test_bytes__are_taken_as_they_are)
+TEST(test_bytes__are_taken_as_they_are)
 {
     ck_assert_str_eq(
         read_file(FILE_OF("\xef\xbb\xbf\r\r\n\xff\xfe\n"), INPUT_BYTES), "");
@@ -109,9 +110,8 @@ START_TEST(test_bytes__are_taken_as_they_are)
     ck_assert_str_eq(doubts, "");
     ck_assert_str_eq(read_file(FILE_OF("a\0b\0"), INPUT_BYTES), "");
 }
-END_TEST
 
-START_TEST(test_encoding__is_what_was_said)
+TEST(test_encoding__is_what_was_said)
 {
     ck_assert_str_eq(read_file(FILE_OF("M\xfcller\n"), "WINDOWS-1252"), "");
     ck_assert_str_eq(lines, "[M\xc3\xbcller]");
@@ -123,9 +123,8 @@ START_TEST(test_encoding__is_what_was_said)
     ck_assert_ptr_nonnull(
         strstr(read_file(FILE_OF("a"), "LATTIN"), "unknown encoding LATTIN"));
 }
-END_TEST
 
-START_TEST(test_doubt__is_said_once)
+TEST(test_doubt__is_said_once)
 {
     ck_assert_ptr_nonnull(strstr(read_file(FILE_OF("a\0b\0\n\0"), NULL),
                                  "--encoding UTF-16LE to convert it"));
@@ -157,11 +156,10 @@ START_TEST(test_doubt__is_said_once)
     ck_assert_ptr_nonnull(strstr(doubts, "is not valid UTF-8"));
     ck_assert_ptr_null(strstr(doubts + 1, "is not valid UTF-8"));
 }
-END_TEST
 
 /* With `--key-separator '\0' --null`, this line is a tombstone and not
  * UTF-16. */
-START_TEST(test_zeros__that_are_meant_tell_of_no_encoding)
+TEST(test_zeros__that_are_meant_tell_of_no_encoding)
 {
     static const char text[] = "abcd\0\n";
     ck_assert_str_ne(read_file(text, sizeof text - 1, NULL), "");
@@ -172,11 +170,10 @@ START_TEST(test_zeros__that_are_meant_tell_of_no_encoding)
     ck_assert_mem_eq(lines, "[abcd\0]", 7);
     input_close(&in);
 }
-END_TEST
 
 /* Producing a compressed file would write thousands of garbage records,
  * irreversibly. */
-START_TEST(test_packed__files_are_no_lines)
+TEST(test_packed__files_are_no_lines)
 {
     static const struct {
         const char *bytes;
@@ -199,10 +196,9 @@ START_TEST(test_packed__files_are_no_lines)
         ck_assert_str_ne(lines, "");
     }
 }
-END_TEST
 
 /* The lines before the invalid text are still read. */
-START_TEST(test_broken__text_ends_there)
+TEST(test_broken__text_ends_there)
 {
     ck_assert_ptr_nonnull(strstr(read_file(FILE_OF("\xff\xfe"
                                                    "a\0\n\0\x3d\xd8\n\0"),
@@ -220,7 +216,6 @@ START_TEST(test_broken__text_ends_there)
     ck_assert_str_eq(in.why, "No such file or directory");
     input_close(&in);
 }
-END_TEST
 
 /* Writes `text` to a pipe, `step` bytes at a time, and returns the read end. */
 static int slow_pipe(const char *text, size_t n, size_t step)
@@ -242,7 +237,7 @@ static int slow_pipe(const char *text, size_t n, size_t step)
 }
 
 /* Reads may split byte-order marks, line endings and characters at any byte. */
-START_TEST(test_lines__of_a_pipe)
+TEST(test_lines__of_a_pipe)
 {
     static const char text[] =
         "\xff\xfe"
@@ -259,10 +254,9 @@ START_TEST(test_lines__of_a_pipe)
         input_close(&in);
     }
 }
-END_TEST
 
 /* Lines that are longer than one read, with each line ending. */
-START_TEST(test_lines__longer_than_a_buffer)
+TEST(test_lines__longer_than_a_buffer)
 {
     static const char *const ends[] = {"\n", "\r\n", "\r"};
     size_t n = 300000;
@@ -292,9 +286,8 @@ START_TEST(test_lines__longer_than_a_buffer)
     }
     mem_free(text);
 }
-END_TEST
 
-START_TEST(test_rest__is_the_whole_file)
+TEST(test_rest__is_the_whole_file)
 {
     char *data;
     size_t n;
@@ -304,28 +297,4 @@ START_TEST(test_rest__is_the_whole_file)
     ck_assert_uint_eq(n, 8);
     ck_assert_mem_eq(data, "\xef\xbb\xbf\r\n\0\xff\n", 8);
     input_close(&in);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("input");
-    TCase *t = tcase_create("input");
-    tcase_add_checked_fixture(t, setup, teardown);
-    tcase_add_test(t, test_lines__as_they_are_saved);
-    tcase_add_test(t, test_bytes__are_taken_as_they_are);
-    tcase_add_test(t, test_encoding__is_what_was_said);
-    tcase_add_test(t, test_doubt__is_said_once);
-    tcase_add_test(t, test_zeros__that_are_meant_tell_of_no_encoding);
-    tcase_add_test(t, test_packed__files_are_no_lines);
-    tcase_add_test(t, test_broken__text_ends_there);
-    tcase_add_test(t, test_lines__of_a_pipe);
-    tcase_add_test(t, test_lines__longer_than_a_buffer);
-    tcase_add_test(t, test_rest__is_the_whole_file);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,11 +1,11 @@
 /* Key files that other users of the machine can read are reported. */
-#include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "tests/unit/support/runner/test.h"
 #include "tools/server/key_files.h"
 
 static char closed[] = "/tmp/flotilla-key-XXXXXX";
@@ -20,7 +20,7 @@ static void set(struct broker_config *c, const char *key, const char *value)
                   "%s", why);
 }
 
-START_TEST(test_key_files__readable_by_others)
+TEST(test_key_files__readable_by_others)
 {
     char names[512], jaas[256], inside[64];
     struct broker_config *c = broker_config_new();
@@ -62,9 +62,8 @@ START_TEST(test_key_files__readable_by_others)
     unlink(closed);
     unlink(open_one);
 }
-END_TEST
 
-START_TEST(test_key_files__the_configuration_may_be_one)
+TEST(test_key_files__the_configuration_may_be_one)
 {
     static const struct {
         const char *text;
@@ -87,19 +86,4 @@ START_TEST(test_key_files__the_configuration_may_be_one)
         ck_assert_msg(key_files_in_text(text, strlen(text)) == cases[i].secret,
                       "%s", text);
     }
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("key_files");
-    TCase *t = tcase_create("key_files");
-    tcase_add_test(t, test_key_files__readable_by_others);
-    tcase_add_test(t, test_key_files__the_configuration_may_be_one);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? 0 : 1;
 }

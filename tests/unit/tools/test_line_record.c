@@ -1,10 +1,10 @@
 /* Records as `produce --json` reads them from lines, and JSON text as it is
  * written. */
-#include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "tests/unit/support/runner/test.h"
 #include "tools/cli/output.h"
 #include "tools/commands/records/line_record.h"
 
@@ -32,7 +32,7 @@ static void done(struct line_record *r)
 
 /* Maps JSON values to record values. No value has a zero byte, so strlen gives
  * its size. */
-START_TEST(test_value__goes_through_untouched)
+TEST(test_value__goes_through_untouched)
 {
     static const struct {
         const char *json, *value;
@@ -67,9 +67,8 @@ START_TEST(test_value__goes_through_untouched)
         done(&r);
     }
 }
-END_TEST
 
-START_TEST(test_value__null_missing_and_bytes)
+TEST(test_value__null_missing_and_bytes)
 {
     struct line_record r;
     ck_assert(read_line("{\"value\":null}", &r));
@@ -81,7 +80,6 @@ START_TEST(test_value__null_missing_and_bytes)
     ck_assert_bytes(r.key, r.key_n, "\0\xff");
     done(&r);
 }
-END_TEST
 
 static void check_header(const struct line_record *r, size_t i,
                          const char *name, const char *value)
@@ -96,7 +94,7 @@ static void check_header(const struct line_record *r, size_t i,
                   : size == strlen(value) && memcmp(v, value, size) == 0);
 }
 
-START_TEST(test_headers__any_name_and_value)
+TEST(test_headers__any_name_and_value)
 {
     struct line_record r;
     ck_assert(
@@ -113,9 +111,8 @@ START_TEST(test_headers__any_name_and_value)
     check_header(&r, 1, "n", "[1]");
     done(&r);
 }
-END_TEST
 
-START_TEST(test_line__is_no_record)
+TEST(test_line__is_no_record)
 {
     static const struct {
         const char *line, *word;
@@ -155,10 +152,9 @@ START_TEST(test_line__is_no_record)
         done(&r);
     }
 }
-END_TEST
 
 /* Any bytes survive `consume --json` followed by `produce --json`. */
-START_TEST(test_bytes__there_and_back)
+TEST(test_bytes__there_and_back)
 {
     unsigned seed = 1;
     for (int i = 0; i < 2000; i++) {
@@ -180,7 +176,6 @@ START_TEST(test_bytes__there_and_back)
         json_decref(row);
     }
 }
-END_TEST
 
 static bool read_text(const char *text, struct line_form form,
                       struct line_record *r)
@@ -192,7 +187,7 @@ static bool read_text(const char *text, struct line_form form,
     return line_record_from_text(line, strlen(line), &form, r, why, sizeof why);
 }
 
-START_TEST(test_text__keys_and_nulls)
+TEST(test_text__keys_and_nulls)
 {
     struct line_record r;
     ck_assert(read_text("a:b", (struct line_form){.null = true}, &r));
@@ -213,23 +208,4 @@ START_TEST(test_text__keys_and_nulls)
                          (struct line_form){.separator = ":"}, &r));
     ck_assert_ptr_nonnull(strstr(why, "\"M\xc3\xbcller; 1\" has no key sep"));
     ck_assert_ptr_nonnull(strstr(why, "--key-optional"));
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("line_record");
-    TCase *t = tcase_create("line_record");
-    tcase_add_test(t, test_value__goes_through_untouched);
-    tcase_add_test(t, test_value__null_missing_and_bytes);
-    tcase_add_test(t, test_headers__any_name_and_value);
-    tcase_add_test(t, test_line__is_no_record);
-    tcase_add_test(t, test_bytes__there_and_back);
-    tcase_add_test(t, test_text__keys_and_nulls);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -2,10 +2,9 @@
  * each offset: key, value, and a blank. The key '.' is a gap, and the value '-'
  * a tombstone. In place of the blank, 't' changes the timestamp and 'h' adds a
  * header. */
-#include <check.h>
-#include <stdlib.h>
 #include <string.h>
 
+#include "tests/unit/support/runner/test.h"
 #include "tools/commands/link/log_compare.h"
 
 struct text_log {
@@ -90,31 +89,14 @@ static void check_case(int i, size_t keys_max)
     }
 }
 
-START_TEST(test_log_compare__finds_exactly_the_differences)
+TEST(test_log_compare__finds_exactly_the_differences, 0,
+     sizeof cases / sizeof *cases)
 {
     check_case(_i, LIMIT_COMPARED_KEYS);
 }
-END_TEST
 
-START_TEST(test_log_compare__several_passes_give_the_same_result)
+TEST(test_log_compare__several_passes_give_the_same_result, 0,
+     sizeof cases / sizeof *cases)
 {
     check_case(_i, 1);
-}
-END_TEST
-
-int main(void)
-{
-    int n = (int)(sizeof cases / sizeof *cases);
-    Suite *s = suite_create("log_compare");
-    TCase *t = tcase_create("log_compare");
-    tcase_add_loop_test(t, test_log_compare__finds_exactly_the_differences, 0,
-                        n);
-    tcase_add_loop_test(
-        t, test_log_compare__several_passes_give_the_same_result, 0, n);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

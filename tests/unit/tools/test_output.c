@@ -1,11 +1,11 @@
 /* Command output: tables with arbitrary names, and JSON that can represent any
  * bytes. */
-#include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "tests/unit/support/runner/test.h"
 #include "tools/cli/output.h"
 
 static const struct output_column columns[] = {
@@ -51,7 +51,7 @@ static const char *printed(int (*f)(struct cli *cli), const char *name)
 }
 
 /* Each of these names once made table output hang or misaligned its columns. */
-START_TEST(test_table__names_that_are_not_ascii)
+TEST(test_table__names_that_are_not_ascii, 0, 7)
 {
     static const struct {
         const char *name, *table;
@@ -66,7 +66,6 @@ START_TEST(test_table__names_that_are_not_ascii)
     };
     ck_assert_str_eq(printed(print_table, cases[_i].name), cases[_i].table);
 }
-END_TEST
 
 static int print_deleted(struct cli *cli)
 {
@@ -77,14 +76,13 @@ static int print_deleted(struct cli *cli)
     return EXIT_DONE;
 }
 
-START_TEST(test_deletions__say_the_name_that_was_given)
+TEST(test_deletions__say_the_name_that_was_given)
 {
     ck_assert_str_eq(printed(print_deleted, "gr\xffppe"),
                      "gr\xffppe deleted\n");
 }
-END_TEST
 
-START_TEST(test_text__is_always_a_string)
+TEST(test_text__is_always_a_string)
 {
     static const struct {
         const char *text, *json;
@@ -108,20 +106,4 @@ START_TEST(test_text__is_always_a_string)
     json_t *null = output_text(NULL);
     ck_assert(json_is_null(null));
     json_decref(null);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("output");
-    TCase *t = tcase_create("output");
-    tcase_add_loop_test(t, test_table__names_that_are_not_ascii, 0, 7);
-    tcase_add_test(t, test_deletions__say_the_name_that_was_given);
-    tcase_add_test(t, test_text__is_always_a_string);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,8 +1,7 @@
 /* What is secret in a configuration is found, and hidden everywhere. */
-#include <check.h>
-#include <stdlib.h>
 #include <string.h>
 
+#include "tests/unit/support/runner/test.h"
 #include "tools/commands/debug/secrets.h"
 
 static struct secrets secrets;
@@ -16,7 +15,7 @@ static void expect_hidden(const char *text, const char *shown)
     buffer_free(&out);
 }
 
-START_TEST(test_secrets__names)
+TEST(test_secrets__names)
 {
     static const char *const secret[] = {
         "ssl.keystore.password",
@@ -36,9 +35,8 @@ START_TEST(test_secrets__names)
         ck_assert_msg(!secrets_is_name(open[i]), "%s", open[i]);
     }
 }
-END_TEST
 
-START_TEST(test_secrets__within_values)
+TEST(test_secrets__within_values)
 {
     ck_assert(!secrets_collect(&secrets, "log.dirs", "/var/lib/flotilla"));
     ck_assert(secrets_collect(&secrets, "x.config",
@@ -60,9 +58,8 @@ START_TEST(test_secrets__within_values)
     secrets_free(&secrets);
     expect_hidden("apple", "apple");
 }
-END_TEST
 
-START_TEST(test_secrets__leave_harmless_text)
+TEST(test_secrets__leave_harmless_text)
 {
     ck_assert(!secrets_collect(&secrets, "tier.s3.credentials", "file"));
     ck_assert(!secrets_collect(&secrets, "KAFKA_SSL_KEYSTORE_TYPE", "PKCS12"));
@@ -75,9 +72,8 @@ START_TEST(test_secrets__leave_harmless_text)
                   "flotilla_wal_files 10000 true PKCS12 /a/store");
     secrets_free(&secrets);
 }
-END_TEST
 
-START_TEST(test_secrets__properties)
+TEST(test_secrets__properties)
 {
     static const char file[] =
         "# ssl.key.password=in-a-comment\n"
@@ -104,21 +100,4 @@ START_TEST(test_secrets__properties)
     expect_hidden("long-secret-too, two-lines", "[hidden], [hidden]");
     buffer_free(&out);
     secrets_free(&secrets);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("secrets");
-    TCase *t = tcase_create("secrets");
-    tcase_add_test(t, test_secrets__names);
-    tcase_add_test(t, test_secrets__within_values);
-    tcase_add_test(t, test_secrets__leave_harmless_text);
-    tcase_add_test(t, test_secrets__properties);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

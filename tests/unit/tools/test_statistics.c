@@ -1,8 +1,6 @@
 /* What `top` and `partition explain` conclude from two samples. */
-#include <check.h>
-#include <stdlib.h>
-
 #include "base/mem.h"
+#include "tests/unit/support/runner/test.h"
 #include "tools/commands/partition/diagnosis.h"
 #include "tools/commands/top/top_rows.h"
 
@@ -75,7 +73,7 @@ static const char *causes(void)
     (change);                          \
     ck_assert_str_eq(causes(), expected)
 
-START_TEST(test_each_symptom_has_its_cause)
+TEST(test_each_symptom_has_its_cause)
 {
     struct describe_statistics_response_partition *p = now.partitions;
     EXPECT_CAUSE(p->commit_wait_ms = 5, "");
@@ -95,9 +93,8 @@ START_TEST(test_each_symptom_has_its_cause)
     EXPECT_CAUSE(p->open_transaction_ms = 9000, "open_transaction ");
     EXPECT_CAUSE(p->segment_bytes_out = 1000000, "old_reads ");
 }
-END_TEST
 
-START_TEST(test_a_slow_minority_is_not_blamed)
+TEST(test_a_slow_minority_is_not_blamed)
 {
     EXPECT_CAUSE(now.brokers[1].fsync_latency.sum_us = 100000, "");
     now.peers[2].round_trip_us = 50000;
@@ -105,9 +102,8 @@ START_TEST(test_a_slow_minority_is_not_blamed)
     then.peers[2].round_trip_us = 50000;
     ck_assert_str_eq(causes(), "slow_disk slow_network ");
 }
-END_TEST
 
-START_TEST(test_rates_survive_evictions_and_restarts)
+TEST(test_rates_survive_evictions_and_restarts)
 {
     struct describe_statistics_response_client rows[] = {
         {.row_id = 1, .traffic.bytes_in = 1000},
@@ -128,20 +124,4 @@ START_TEST(test_rates_survive_evictions_and_restarts)
     ck_assert_int_eq(
         json_integer_value(json_object_get(row, "throttled_percent")), 25);
     json_decref(top);
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("statistics");
-    TCase *t = tcase_create("statistics");
-    tcase_add_test(t, test_each_symptom_has_its_cause);
-    tcase_add_test(t, test_a_slow_minority_is_not_blamed);
-    tcase_add_test(t, test_rates_survive_evictions_and_restarts);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,13 +1,12 @@
 /* Parsing the times that users type. */
-#include <check.h>
-#include <stdlib.h>
 #include <string.h>
 
+#include "tests/unit/support/runner/test.h"
 #include "tools/cli/time_text.h"
 
 #define NOW 1798001713343
 
-START_TEST(test_time__is_read_as_it_is_written)
+TEST(test_time__is_read_as_it_is_written)
 {
     static const struct {
         const char *text;
@@ -40,9 +39,8 @@ START_TEST(test_time__is_read_as_it_is_written)
                       (long long)ms);
     }
 }
-END_TEST
 
-START_TEST(test_time__else_is_refused)
+TEST(test_time__else_is_refused)
 {
     static const char *const cases[] = {
         "",
@@ -80,9 +78,8 @@ START_TEST(test_time__else_is_refused)
         ck_assert_msg(!time_text_read(cases[i], NOW, &ms), "%s", cases[i]);
     }
 }
-END_TEST
 
-START_TEST(test_time__a_number_that_is_meant_otherwise_is_doubted)
+TEST(test_time__a_number_that_is_meant_otherwise_is_doubted)
 {
     static const struct {
         const char *text, *like;
@@ -112,20 +109,4 @@ START_TEST(test_time__a_number_that_is_meant_otherwise_is_doubted)
     }
     /* in 2034, this number is the current Unix time in seconds */
     ck_assert_ptr_null(time_text_doubt("2026112113", 2026112113000));
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("time_text");
-    TCase *t = tcase_create("time_text");
-    tcase_add_test(t, test_time__is_read_as_it_is_written);
-    tcase_add_test(t, test_time__else_is_refused);
-    tcase_add_test(t, test_time__a_number_that_is_meant_otherwise_is_doubted);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,8 +1,6 @@
 /* Durations and sizes with units. */
-#include <check.h>
-#include <stdlib.h>
-
 #include "config/keys.h"
+#include "tests/unit/support/runner/test.h"
 #include "tools/cli/units.h"
 
 #define REJECTED (-1)
@@ -42,17 +40,17 @@ static const struct {
     {"min.insync.replicas", "2s", REJECTED},
 };
 
-START_TEST(test_convert__gives_exact_numbers_or_nothing)
+TEST(test_convert__gives_exact_numbers_or_nothing, 0,
+     sizeof cases / sizeof *cases)
 {
     int64_t value = REJECTED;
     bool converted = units_convert(cases[_i].key, cases[_i].text, &value);
     ck_assert_int_eq(converted, cases[_i].value != REJECTED);
     ck_assert_int_eq(value, cases[_i].value);
 }
-END_TEST
 
 /* Otherwise a valid text value, such as a name, could be rewritten. */
-START_TEST(test_keys__only_numbers_have_units)
+TEST(test_keys__only_numbers_have_units, CONFIG_TOPIC, CONFIG_USER)
 {
     const struct config_key *keys;
     int n = config_keys((enum config_scope)_i, &keys);
@@ -63,21 +61,4 @@ START_TEST(test_keys__only_numbers_have_units)
             !is_text || keys[i].no_op || units_of_key(keys[i].name) == NULL,
             "%s", keys[i].name);
     }
-}
-END_TEST
-
-int main(void)
-{
-    Suite *s = suite_create("units");
-    TCase *t = tcase_create("units");
-    tcase_add_loop_test(t, test_convert__gives_exact_numbers_or_nothing, 0,
-                        sizeof cases / sizeof *cases);
-    tcase_add_loop_test(t, test_keys__only_numbers_have_units, CONFIG_TOPIC,
-                        CONFIG_USER);
-    suite_add_tcase(s, t);
-    SRunner *r = srunner_create(s);
-    srunner_run_all(r, CK_NORMAL);
-    int failed = srunner_ntests_failed(r);
-    srunner_free(r);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }
