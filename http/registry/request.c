@@ -71,9 +71,12 @@ static bool read_format(struct rest_call *call, struct registry_request *r)
         r->format = SCHEMA_STYLE_RESOLVED;
     } else if (is_word(text, "serialized")) {
         r->format = SCHEMA_STYLE_SERIALIZED;
+    } else if (is_word(text, "ignore_extensions")) {
+        r->format = SCHEMA_STYLE_NO_EXTENSIONS;
     } else if (text.n > 0 && !is_word(text, "default")) {
         rest_fail(call, HTTP_BAD_REQUEST,
-                  "The parameter `format` must be resolved or serialized.");
+                  "The parameter `format` must be resolved, serialized or "
+                  "ignore_extensions.");
         return false;
     }
     return true;

@@ -48,7 +48,8 @@ static bool needs_printing(const struct registry_request *r,
     if (has_rejected_entries(r, schema)) {
         return true;
     }
-    return r->format == SCHEMA_STYLE_SERIALIZED
+    return r->format == SCHEMA_STYLE_SERIALIZED ||
+                   r->format == SCHEMA_STYLE_NO_EXTENSIONS
                ? wire_str_is(schema->type, "PROTOBUF")
                : r->format == SCHEMA_STYLE_RESOLVED &&
                      wire_str_is(schema->type, "AVRO") &&
@@ -63,8 +64,11 @@ static bool print(struct rest_call *call, const struct registry_version *v,
     const struct parsed_schema *parsed =
         registry_cache_parse(cache_of(call), r->state, v, &call->arena, &why);
     if (parsed != NULL) {
-        out->text = registry_print_with(parsed, r->format,
-                                        SCHEMA_ENTRIES_AS_FIELDS, &call->arena);
+        out->text =
+            registry_print_with(parsed, r->format,
+                                r->rejects_entries ? SCHEMA_ENTRIES_AS_FIELDS
+                                                   : SCHEMA_ENTRIES_AS_SENT,
+                                &call->arena);
     }
     registry_cache_unpin(cache_of(call));
     return parsed != NULL || has_rejected_entries(r, v->schema) ||

@@ -117,6 +117,18 @@ static const char *record_name(const struct parsed_schema *schema,
     return avro_is_named(root) ? arena_strdup(arena, root->full_name.p) : NULL;
 }
 
+static struct wire_str find_field(const struct parsed_schema *schema,
+                                  const struct name_table *names)
+{
+    const struct avro_type *root = avro_schema_of(schema)->root;
+    for (int32_t i = 0; root->kind == AVRO_RECORD && i < root->n; i++) {
+        if (name_table_get(names, root->fields[i].name) != NULL) {
+            return root->fields[i].name;
+        }
+    }
+    return WIRE_NULL_STR;
+}
+
 const struct schema_format avro_format = {
     .name = "AVRO",
     .parse = avro_parse,
@@ -125,4 +137,5 @@ const struct schema_format avro_format = {
     .decode = avro_decode,
     .encode = avro_encode,
     .record_name = record_name,
+    .find_field = find_field,
 };

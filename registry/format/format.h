@@ -12,6 +12,7 @@
 #include "base/codec/wire.h"
 #include "base/json/in.h"
 
+struct name_table;
 struct schema_format;
 
 /* The first member of each format's own model of a schema. */
@@ -56,6 +57,9 @@ enum schema_style {
     /* The response to format=serialized: a FileDescriptorProto in base64. Other
      * formats print the stored style. */
     SCHEMA_STYLE_SERIALIZED,
+    /* The response to format=ignore_extensions: a .proto file without
+     * extensions and custom options. Other formats print the stored style. */
+    SCHEMA_STYLE_NO_EXTENSIONS,
     /* Not a schema, but bytes that are equal for two texts that must share an
      * id, however a client or another registry has printed them. */
     SCHEMA_STYLE_IDENTITY,
@@ -114,7 +118,6 @@ struct record_notes {
 
 /* The functions of a format whose records name their type by its position. */
 struct schema_paths {
-    /* `style` is STORED, NORMALIZED or IDENTITY. */
     void (*print)(const struct parsed_schema *schema, enum schema_style style,
                   enum schema_entries entries, struct buffer *out);
     /* Compares schemas that are equal with SCHEMA_ENTRIES_IGNORED.
@@ -157,6 +160,9 @@ struct schema_format {
      * NULL if the schema has no such name. */
     const char *(*record_name)(const struct parsed_schema *schema,
                                struct wire_bytes payload, struct arena *arena);
+    /* The first top-level field whose name is in `names`, or null. */
+    struct wire_str (*find_field)(const struct parsed_schema *schema,
+                                  const struct name_table *names);
     const struct schema_paths *paths; /* NULL: a schema has only one type */
     /* Confluent's registry never applies the format's strict rules. */
     bool always_lax;

@@ -96,10 +96,25 @@ static const char *record_name(const struct parsed_schema *schema,
     return json_tree_type(title) == JSON_IN_STRING ? title->text.p : NULL;
 }
 
+static struct wire_str find_field(const struct parsed_schema *schema,
+                                  const struct name_table *names)
+{
+    const struct json_node *properties =
+        json_tree_get(schema_of(schema)->root->source, "properties");
+    bool is_object = json_tree_type(properties) == JSON_IN_OBJECT;
+    for (int32_t i = 0; is_object && i < properties->n; i++) {
+        if (name_table_get(names, properties->items[i].name) != NULL) {
+            return properties->items[i].name;
+        }
+    }
+    return WIRE_NULL_STR;
+}
+
 const struct schema_format json_schema_format = {.name = "JSON",
                                                  .parse = parse,
                                                  .print = print,
                                                  .check = check,
                                                  .decode = decode,
                                                  .encode = encode,
-                                                 .record_name = record_name};
+                                                 .record_name = record_name,
+                                                 .find_field = find_field};

@@ -80,6 +80,13 @@ static const char *type_text(const struct pb_field *field)
                                     : pb_types[field->type].name;
 }
 
+/* Records do not name a field's type, so it may move to another package. */
+static const char *name_in_package(const struct pb_message *message)
+{
+    size_t package = strlen(message->decl.file->decl.name);
+    return message->decl.full_name + (package > 0 ? package + 1 : 0);
+}
+
 /* The rule that the two fields' types break, or NULL. */
 static const char *type_rule(const struct pb_field *reader,
                              const struct pb_field *writer)
@@ -91,8 +98,8 @@ static const char *type_rule(const struct pb_field *reader,
     }
     /* Renaming a map renames its entry message. */
     if (reader->message == NULL || (reader->is_map && writer->is_map) ||
-        strcmp(reader->message->decl.full_name,
-               writer->message->decl.full_name) == 0) {
+        strcmp(name_in_package(reader->message),
+               name_in_package(writer->message)) == 0) {
         return NULL;
     }
     return "FIELD_NAMED_TYPE_CHANGED";
@@ -183,13 +190,30 @@ static void check_joined(struct check *k, const struct pb_oneof *oneof,
     }
 }
 
-static void check_cases(struct check *k, const struct pb_message *reader,
-                        const struct pb_oneof *oneof)
+static bool has_any_case(const struct pb_message *reader,
+                         const struct pb_oneof *oneof)
 {
+    for (int32_t i = 0; i < oneof->fields.n; i++) {
+        if (pb_field_by_number(reader, oneof->fields.at[i]->decl.number) !=
+            NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* `oneof` is the writer's. Confluent 8.3.1 accepts the loss of a field if the
+ * reader has no oneof of that name, so that is only a warning. */
+static void check_cases(struct check *k, const struct pb_message *reader,
+                        const struct pb_oneof *oneof, bool has_namesake)
+{
+    if (!has_namesake && !has_any_case(reader, oneof)) {
+        return;
+    }
     for (int32_t i = 0; i < oneof->fields.n; i++) {
         const struct pb_decl *field = &oneof->fields.at[i]->decl;
         if (pb_field_by_number(reader, field->number) == NULL) {
-            REJECT(k, "ONEOF_FIELD_REMOVED", field,
+            REPORT(k, !has_namesake, "ONEOF_FIELD_REMOVED", field,
                    k->findings->writer_is_new
                        ? "Add the field outside the oneof."
                        : "Keep the field, and mark it as deprecated.",
@@ -202,20 +226,25 @@ static void check_cases(struct check *k, const struct pb_message *reader,
 static void check_oneofs(struct check *k, const struct pb_message *reader,
                          const struct pb_message *writer)
 {
-    struct name_table written = {0};
+    struct name_table written = {0}, read = {0};
     for (int32_t i = 0; i < writer->oneofs.n; i++) {
         struct pb_oneof *oneof = writer->oneofs.at[i];
         (void)name_table_add(&written, wire_str_of(oneof->decl.name), oneof,
                              k->scratch);
     }
     for (int32_t i = 0; i < reader->oneofs.n; i++) {
-        const struct pb_oneof *oneof = reader->oneofs.at[i];
+        struct pb_oneof *oneof = reader->oneofs.at[i];
         const struct pb_oneof *namesake =
             name_table_get(&written, wire_str_of(oneof->decl.name));
         check_joined(k, oneof, writer, namesake != NULL);
-        if (namesake != NULL) {
-            check_cases(k, reader, namesake);
-        }
+        (void)name_table_add(&read, wire_str_of(oneof->decl.name), oneof,
+                             k->scratch);
+    }
+    for (int32_t i = 0; i < writer->oneofs.n; i++) {
+        const struct pb_oneof *oneof = writer->oneofs.at[i];
+        check_cases(
+            k, reader, oneof,
+            name_table_get(&read, wire_str_of(oneof->decl.name)) != NULL);
     }
 }
 

@@ -23,6 +23,8 @@
 #define LIMIT_PROTOBUF_RECORD_VALUES 2000000
 
 #define PB_FIELD_NUMBER_MAX 536870911
+/* How the names of the options in confluent/meta.proto begin. */
+#define PB_CONFLUENT_PREFIX "confluent."
 
 /* An array of pointers that grows in an arena. All zero is empty. */
 #define PB_LIST(type)        \

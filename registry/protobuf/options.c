@@ -10,7 +10,6 @@
 
 /* Kafka Connect's schemas use the options of this file without importing it. */
 #define IMPLICIT_FILE "confluent/meta.proto"
-#define IMPLICIT_PREFIX "confluent."
 
 /* What an option's text counts towards the limit of values. */
 #define BYTES_PER_VALUE 64
@@ -65,7 +64,7 @@ static const struct pb_field *take_name_part(const struct pb_text_scope *s,
     const struct pb_decl *found = pb_resolve(s->symbols, s->decl, name, false);
     /* A package such as io.confluent.example hides the outer `confluent`. */
     if (found == NULL &&
-        strncmp(name, IMPLICIT_PREFIX, strlen(IMPLICIT_PREFIX)) == 0) {
+        strncmp(name, PB_CONFLUENT_PREFIX, strlen(PB_CONFLUENT_PREFIX)) == 0) {
         found = name_table_get(s->symbols, wire_str_of(name));
     }
     return pb_as_extension(s->symbols, found, type);

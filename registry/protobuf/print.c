@@ -16,6 +16,8 @@ struct printer {
     /* Drops comments, qualifies names, and sorts what has no meaningful
      * order. */
     bool normalize;
+    /* Drops `extend` blocks, extension ranges and custom options. */
+    bool no_extensions;
     enum schema_entries entries;
     int depth;
     bool first;     /* nothing is printed in this block yet */
@@ -106,12 +108,32 @@ static struct pb_decls in_order(struct printer *p, void *items, int32_t n,
 }
 
 /* ---- options ------------------------------------------------------------- */
+/* Confluent's own options do not count, because its clients act on them. */
+static bool is_custom(const struct pb_option *option)
+{
+    const char *name = option->name;
+    return name[0] == '(' &&
+           strncmp(name + strspn(name, "(."), PB_CONFLUENT_PREFIX,
+                   strlen(PB_CONFLUENT_PREFIX)) != 0;
+}
+
 static struct pb_option_list options_of(const struct printer *p,
                                         const struct pb_decl *decl)
 {
     const struct pb_options *options = &decl->options;
-    return p->normalize || options->written.n == 0 ? options->canonical
-                                                   : options->written;
+    struct pb_option_list all = p->normalize || options->written.n == 0
+                                    ? options->canonical
+                                    : options->written;
+    if (!p->no_extensions) {
+        return all;
+    }
+    struct pb_option_list kept = {0};
+    for (int32_t i = 0; i < all.n; i++) {
+        if (!is_custom(all.at[i])) {
+            PB_ADD(p->scratch, kept, all.at[i]);
+        }
+    }
+    return kept;
 }
 
 static void print_option_statements(struct printer *p,
@@ -273,7 +295,7 @@ static void print_extensions(struct printer *p, struct layout *l,
 {
     struct pb_fields extensions = l->scope->extensions;
     const struct pb_field *previous = NULL;
-    while (l->next_extension < extensions.n &&
+    while (!p->no_extensions && l->next_extension < extensions.n &&
            (last == NULL || previous != last)) {
         const struct pb_field *field = extensions.at[l->next_extension++];
         if (previous != NULL && previous->extendee != field->extendee) {
@@ -300,7 +322,9 @@ static void print_messages(struct printer *p, struct layout *l, int32_t end)
     while (l->next_message < end) {
         const struct pb_message *message =
             l->scope->messages.at[l->next_message++];
-        if (!is_inline(l, message)) {
+        /* The group of a dropped extension keeps its index as a message. */
+        if (!is_inline(l, message) ||
+            (p->no_extensions && message->owner->extendee != NULL)) {
             begin_block(p, "message ", &message->decl);
             print_message_body(p, message);
             close_block(p);
@@ -498,7 +522,9 @@ static void print_message_body(struct printer *p,
         print_run(p, &l, (struct pb_fields){.at = fields.at + i, .n = n});
     }
     print_reserved(p, &message->reserved);
-    print_ranges(p, "extensions ", message->extension_ranges);
+    if (!p->no_extensions) {
+        print_ranges(p, "extensions ", message->extension_ranges);
+    }
     finish_scope(p, &l);
 }
 
@@ -559,13 +585,14 @@ static void print_header(struct printer *p, const struct pb_file *file)
     print_option_statements(p, &file->decl);
 }
 
-void pb_print(const struct pb_file *file, bool normalize,
+void pb_print(const struct pb_file *file, enum schema_style style,
               enum schema_entries entries, struct buffer *out)
 {
     struct arena scratch;
     struct printer p = {.out = out,
                         .scratch = &scratch,
-                        .normalize = normalize,
+                        .normalize = style == SCHEMA_STYLE_NORMALIZED,
+                        .no_extensions = style == SCHEMA_STYLE_NO_EXTENSIONS,
                         .entries = entries};
     arena_init(&scratch, 0);
     print_header(&p, file);

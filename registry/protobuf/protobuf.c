@@ -82,7 +82,7 @@ static void check_printable(struct pb_context *c, const struct pb_file *file,
                                .strict = c->strict,
                                .values_left = LIMIT_PROTOBUF_OPTION_VALUES};
     struct buffer text = {0};
-    pb_print(file, false, SCHEMA_ENTRIES_AS_SENT, &text);
+    pb_print(file, SCHEMA_STYLE_STORED, SCHEMA_ENTRIES_AS_SENT, &text);
     struct pb_file *copy = pb_parse(&again, pb_take_buffer(c->scratch, &text));
     link_and_validate(&again, copy, source);
     if (!pb_ok(&again) ||
@@ -94,10 +94,10 @@ static void check_printable(struct pb_context *c, const struct pb_file *file,
 
 /* The printed text is stored and parsed again, and can be the longer one. */
 static void check_printed_size(struct pb_context *c, const struct pb_file *file,
-                               bool normalize)
+                               enum schema_style style)
 {
     struct buffer text = {0};
-    pb_print(file, normalize, SCHEMA_ENTRIES_AS_SENT, &text);
+    pb_print(file, style, SCHEMA_ENTRIES_AS_SENT, &text);
     if (text.size > LIMIT_SCHEMA_BYTES) {
         pb_fail(c, 0, "The stored form of the schema exceeds %d bytes.",
                 LIMIT_SCHEMA_BYTES);
@@ -129,8 +129,8 @@ static const struct parsed_schema *parse(const struct schema_source *source,
         is_descriptor ? pb_read_descriptor(&c, bytes) : pb_parse(&c, text);
     link_and_validate(&c, file, source);
     if (source->strict && pb_ok(&c)) {
-        check_printed_size(&c, file, false);
-        check_printed_size(&c, file, true);
+        check_printed_size(&c, file, SCHEMA_STYLE_STORED);
+        check_printed_size(&c, file, SCHEMA_STYLE_NORMALIZED);
     }
     if ((is_descriptor || c.is_new) && pb_ok(&c)) {
         check_printable(&c, file, source);
@@ -225,8 +225,7 @@ static void print_with(const struct parsed_schema *schema,
         pb_write_identity(file_of(schema), entries == SCHEMA_ENTRIES_IGNORED,
                           out);
     } else {
-        pb_print(file_of(schema), style == SCHEMA_STYLE_NORMALIZED, entries,
-                 out);
+        pb_print(file_of(schema), style, entries, out);
     }
 }
 
@@ -248,6 +247,24 @@ static void check(const struct parsed_schema *reader,
                   struct schema_findings *findings)
 {
     pb_check(file_of(reader), file_of(writer), findings);
+}
+
+/* As in Confluent's registry, the fields of a oneof do not count. */
+static struct wire_str find_field(const struct parsed_schema *schema,
+                                  const struct name_table *names)
+{
+    const struct pb_scope *scope = &file_of(schema)->scope;
+    for (int32_t i = 0; i < scope->messages.n; i++) {
+        struct pb_fields fields = scope->messages.at[i]->fields;
+        for (int32_t k = 0; k < fields.n; k++) {
+            struct wire_str name = wire_str_of(fields.at[k]->decl.name);
+            if (fields.at[k]->oneof == NULL &&
+                name_table_get(names, name) != NULL) {
+                return name;
+            }
+        }
+    }
+    return WIRE_NULL_STR;
 }
 
 /* ---- records ------------------------------------------------------------- */
@@ -381,6 +398,7 @@ const struct schema_format protobuf_format = {
     .decode = decode,
     .encode = encode,
     .record_name = record_name,
+    .find_field = find_field,
     .paths = &paths,
     .always_lax = true,
 };

@@ -46,7 +46,7 @@ void pb_validate(struct pb_context *c, const struct pb_file *file);
 void pb_validate_maps(struct pb_context *c, const struct pb_file *file);
 
 /* print.c and descriptor_write.c */
-void pb_print(const struct pb_file *file, bool normalize,
+void pb_print(const struct pb_file *file, enum schema_style style,
               enum schema_entries entries, struct buffer *out);
 void pb_write_descriptor(const struct pb_file *file, struct buffer *out);
 void pb_write_identity(const struct pb_file *file, bool ignore_entries,

@@ -70,7 +70,7 @@ struct writer {
     struct uuid lineage;
     uint64_t reloads;
     int64_t offset;
-    bool may_have_0_5;
+    unsigned level; /* the cluster's feature level */
     /* The decision as a batch. */
     int64_t wall_ms;
     struct batch_builder builder;

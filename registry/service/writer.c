@@ -249,7 +249,8 @@ static void decide(struct env_work *work)
     struct registry_write write = *p->write;
     write.reserved = p->reserved;
     write.bytes_max = p->registry->bytes_max;
-    write.may_have_0_5 = w->may_have_0_5;
+    write.may_have_0_5 = w->level <= LEVEL_SCHEMAS;
+    write.may_have_0_6 = w->level <= LEVEL_TXN_ADDITIONS;
     registry_decide(w->snapshot, w->cache, &w->lineage, &write, &p->arena,
                     &p->decision);
     if (p->decision.n_records > 0 && p->decision.reservation.id != 0) {
@@ -331,7 +332,7 @@ static void begin_decision(struct registry *r)
     w->lineage = r->follower.lineage;
     w->reloads = r->follower.reloads;
     w->offset = r->follower.next;
-    w->may_have_0_5 = image_level(r->shard->image) <= LEVEL_SCHEMAS;
+    w->level = image_level(r->shard->image);
     w->wall_ms = env_wall_ms(r->shard->env);
     if (r->writes->reserved.id == 0) {
         w->began_ms = env_now_ms(r->shard->env);

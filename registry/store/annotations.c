@@ -284,11 +284,28 @@ struct wire_str metadata_property(struct json_in metadata, struct wire_str name,
     return found;
 }
 
+static struct json_in version_property(struct json_in metadata)
+{
+    return json_in_get(json_in_get(metadata, "properties"), METADATA_VERSION);
+}
+
+bool metadata_has_version(struct json_in metadata)
+{
+    return version_property(metadata).p != NULL;
+}
+
+int32_t metadata_version(struct json_in metadata)
+{
+    int64_t version = 0;
+    return json_in_int(version_property(metadata), 1, INT32_MAX, &version)
+               ? (int32_t)version
+               : 0;
+}
+
 struct json_in metadata_with_version(struct json_in metadata, int32_t version,
                                      struct arena *arena)
 {
-    struct json_in old =
-        json_in_get(json_in_get(metadata, "properties"), METADATA_VERSION);
+    struct json_in old = version_property(metadata);
     if (old.p == NULL) {
         return metadata;
     }

@@ -24,6 +24,9 @@ struct json_in annotations_merge(struct json_in under, struct json_in over,
 /* Returns a property of the metadata, or null. */
 struct wire_str metadata_property(struct json_in metadata, struct wire_str name,
                                   struct arena *arena);
+bool metadata_has_version(struct json_in metadata);
+/* Returns METADATA_VERSION, or 0 unless it is a positive number. */
+int32_t metadata_version(struct json_in metadata);
 /* Returns the metadata with METADATA_VERSION set to `version`, if it has that
  * property. */
 struct json_in metadata_with_version(struct json_in metadata, int32_t version,

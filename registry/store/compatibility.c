@@ -1,6 +1,9 @@
-/* Checks a proposal against the versions that its subject's level names. The
- * formats do the comparing. */
+/* Checks a proposal against the versions that its subject's level names, and
+ * against its reserved field names. The formats do the comparing. */
+#include <ctype.h>
+
 #include "registry/format/level.h"
+#include "registry/format/name_table.h"
 #include "registry/store/annotations.h"
 #include "registry/store/proposal.h"
 #include "registry/store/state_impl.h"
@@ -17,6 +20,7 @@ static const struct schema_finding too_much_work = {
     .message = "Comparing the schema with all versions takes too long.",
     .remedy = "Delete old versions, or use a level that is not transitive."};
 
+/* ---- versions ------------------------------------------------------------ */
 static void report(struct check *c, const struct registry_version *old,
                    const struct schema_finding *f)
 {
@@ -110,13 +114,93 @@ static bool visit(void *arg, const void *item)
     return c->p->config.transitive && c->verdict->compatible;
 }
 
+/* ---- reserved fields ----------------------------------------------------- */
+/* The property with the reserved names, separated by commas. */
+#define METADATA_RESERVED "confluent:reserved"
+
+static struct wire_str reserved_in(const struct registry_schema *schema,
+                                   struct arena *arena)
+{
+    return metadata_property(schema->metadata, WIRE_STR(METADATA_RESERVED),
+                             arena);
+}
+
+/* Takes the next name from `*list`. Returns false at its end. */
+static bool take_name(struct wire_str *list, struct wire_str *name)
+{
+    while (list->n > 0 && (*list->p == ',' || isspace((uint8_t)*list->p))) {
+        *list = (struct wire_str){list->p + 1, list->n - 1};
+    }
+    *name = (struct wire_str){list->p, 0};
+    while (list->n > 0 && *list->p != ',') {
+        if (!isspace((uint8_t)*list->p)) {
+            name->n = (int32_t)(list->p - name->p) + 1;
+        }
+        *list = (struct wire_str){list->p + 1, list->n - 1};
+    }
+    return name->n > 0;
+}
+
+static void reject(struct registry_verdict *verdict, const char *message)
+{
+    verdict->compatible = false;
+    verdict->breaks_reserved = true;
+    verdict->messages[verdict->n_messages++] = message;
+}
+
+/* A schema has no top-level field with a name that its metadata reserves, and a
+ * name stays reserved. `previous` may be NULL. */
+static void check_reserved(const struct registry_proposal *p,
+                           const struct registry_version *previous,
+                           struct registry_verdict *verdict)
+{
+    struct name_table reserved = {0};
+    struct wire_str name, list = reserved_in(&p->schema, p->arena);
+    while (take_name(&list, &name)) {
+        (void)name_table_add(&reserved, name, verdict, p->arena);
+    }
+    name = p->parsed->format->find_field(p->parsed, &reserved);
+    if (name.n >= 0) {
+        reject(verdict,
+               arena_printf(p->arena,
+                            "%.*s: The name is listed in `" METADATA_RESERVED
+                            "`. Rename the field. "
+                            "(FIELD_CONFLICTS_WITH_RESERVED_FIELD)",
+                            REGISTRY_STR(name)));
+    }
+    if (previous == NULL) {
+        return;
+    }
+    list = reserved_in(previous->schema, p->arena);
+    while (verdict->n_messages < REGISTRY_MESSAGES_MAX &&
+           take_name(&list, &name)) {
+        if (name_table_get(&reserved, name) == NULL) {
+            struct schema_finding removed = {
+                .rule = "RESERVED_FIELD_REMOVED",
+                .path = arena_printf(p->arena, "%.*s", REGISTRY_STR(name)),
+                .message = "The name is no longer reserved.",
+                .remedy = "Keep it in `" METADATA_RESERVED "`."};
+            reject(verdict,
+                   schema_finding_text(&removed, previous->version, p->arena));
+        }
+    }
+}
+
+/* ---- the verdict --------------------------------------------------------- */
 void proposal_check(struct registry_proposal *p,
                     const struct registry_version *version,
                     struct registry_verdict *out)
 {
     struct check c = {.p = p, .group = WIRE_NULL_STR, .verdict = out};
     *out = (struct registry_verdict){.compatible = true};
-    if (!p->config.backward && !p->config.forward) {
+    if (p->config.validates_fields) {
+        check_reserved(p,
+                       version != NULL ? version
+                                       : registry_find(p->state, p->subject,
+                                                       REGISTRY_LATEST, false),
+                       out);
+    }
+    if (!out->compatible || (!p->config.backward && !p->config.forward)) {
         return;
     }
     if (p->config.group.n > 0) {

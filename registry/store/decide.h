@@ -47,9 +47,9 @@ struct registry_write {
     /* The memory of all versions and settings beyond which none is added; 0 for
      * no limit. The service sets it. */
     int64_t bytes_max;
-    /* The cluster's feature level admits brokers of release 0.5.0. The service
-     * sets it. */
-    bool may_have_0_5;
+    /* The cluster's feature level admits brokers of release 0.5.0, or 0.6.0.
+     * The service sets them. */
+    bool may_have_0_5, may_have_0_6;
 };
 
 struct registry_record {

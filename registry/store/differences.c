@@ -106,6 +106,9 @@ static void check_inheritance(struct finder *f, struct wire_str subject)
                   flag_text(theirs.normalize));
     compare_value(f, subject, "validateNewSchemas", flag_text(ours.validates),
                   flag_text(theirs.validates));
+    compare_value(f, subject, "validateFields",
+                  flag_text(ours.validates_fields),
+                  flag_text(theirs.validates_fields));
     compare_value(f, subject, "mode",
                   registry_mode_names[registry_mode_of(f->state, subject)],
                   registry_mode_names[confluent_mode_of(f->state, subject)]);

@@ -117,21 +117,49 @@ static bool has_references(const struct registry_proposal *p,
     return found;
 }
 
+/* Whether the proposal, with a METADATA_VERSION, can be this version. A number
+ * that is out of date matches the latest version, so that a repeated
+ * registration adds nothing. The next version's number asks for a new one. */
+static bool fits_version(const struct registry_proposal *p,
+                         const struct registry_version *v)
+{
+    int32_t named = p->version_property;
+    if (!metadata_has_version(v->schema->metadata)) {
+        return named == v->version;
+    }
+    if (named == 0 || named == metadata_version(v->schema->metadata)) {
+        return true;
+    }
+    return v == registry_find(p->state, v->subject, REGISTRY_LATEST, false) &&
+           named - 1 !=
+               registry_find(p->state, v->subject, REGISTRY_LATEST, true)
+                   ->version;
+}
+
 /* What the proposal leaves out matches anything: serializers send no metadata
  * or rules, and may inline references. */
 static bool same_annotations(const struct registry_proposal *p,
                              struct registry_schema sent,
                              const struct registry_version *v)
 {
-    const struct registry_schema *stored = v->schema;
+    static const char any[] =
+        "{\"properties\":{\"" METADATA_VERSION "\":\"0\"}}";
+    struct json_in any_version = {any, sizeof any - 1};
+    struct registry_schema stored = *v->schema;
     struct arena scratch = {0};
-    sent.metadata =
-        p->schema.metadata.p == NULL
-            ? stored->metadata
-            : metadata_with_version(sent.metadata, v->version, &scratch);
+    bool has_version = metadata_has_version(sent.metadata);
+    if (p->schema.metadata.p == NULL) {
+        sent.metadata = stored.metadata;
+    } else if (has_version && !fits_version(p, v)) {
+        return false;
+    } else if (has_version || metadata_has_version(stored.metadata)) {
+        sent.metadata = annotations_merge(sent.metadata, any_version, &scratch);
+        stored.metadata =
+            annotations_merge(stored.metadata, any_version, &scratch);
+    }
     sent.rule_set =
-        p->schema.rule_set.p == NULL ? stored->rule_set : sent.rule_set;
-    bool same = annotations_equal(&sent, stored, &scratch);
+        p->schema.rule_set.p == NULL ? stored.rule_set : sent.rule_set;
+    bool same = annotations_equal(&sent, &stored, &scratch);
     arena_free(&scratch);
     return same;
 }

@@ -25,16 +25,15 @@ static bool read_number(struct json_in value, int32_t *out)
 static bool read_numbers(struct registry_proposal *p,
                          const struct version_fields *fields)
 {
-    struct json_in property = json_in_get(
-        json_in_get(fields->metadata, "properties"), METADATA_VERSION);
     if (!read_number(fields->id, &p->id)) {
         return invalid(p, "`id` must be between 1 and 2147483647");
     }
-    if (!read_number(fields->version, &p->version) ||
-        (p->version == 0 && !read_number(property, &p->version))) {
+    if (!read_number(fields->version, &p->version)) {
         return registry_fail(p->error, p->arena, REGISTRY_INVALID_VERSION,
                              "The version must be between 1 and 2147483647.");
     }
+    p->version_property =
+        p->version == 0 ? metadata_version(fields->metadata) : 0;
     return true;
 }
 

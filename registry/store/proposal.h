@@ -27,7 +27,10 @@ struct registry_proposal {
     /* `schema` with the configured metadata and rules. */
     struct registry_schema annotated;
     int32_t id, version; /* 0 unless the client has named them */
-    bool deleted;        /* to be imported as a soft-deleted version */
+    /* Unless the request has a `version`: its METADATA_VERSION, or 0. In a
+     * schema that was fetched and edited, that is the original's version. */
+    int32_t version_property;
+    bool deleted; /* to be imported as a soft-deleted version */
     /* Set by proposal_parse: */
     const struct parsed_schema *parsed;
     const char *warning; /* see schema_parse_new */
@@ -63,7 +66,8 @@ struct registry_verdict {
     /* Why not: each names the field, the remedy, the rule and the version. */
     const char *messages[REGISTRY_MESSAGES_MAX];
     int n_messages;
-    const char *warning; /* a suspicious but compatible change, or NULL */
+    bool breaks_reserved; /* the messages are about reserved fields */
+    const char *warning;  /* a suspicious but compatible change, or NULL */
 };
 /* Compares with `version`, or if that is NULL, with the versions that the
  * subject's level names. Call proposal_prepare first. */

@@ -83,16 +83,13 @@ bool setting_is_unsupported(struct json_in name, struct json_in value)
     (void)json_in_bool(value, &flag);
     bool is_default =
         !json_in_is_set(value) ||
-        (json_in_choice(name, "validateFields|validateRules|aliasForDeks") >=
-             0 &&
-         !flag) ||
+        (json_in_choice(name, "validateRules|aliasForDeks") >= 0 && !flag) ||
         (json_in_is(name, "compatibilityPolicy") &&
          json_in_is(value, "STRICT"));
     return !is_default && !is_bookkeeping(name) &&
            json_in_choice(
-               name,
-               "compatibility|compatibilityLevel|" SETTINGS_OF_ALL_RELEASES
-               "|" SETTINGS_SINCE_0_6) < 0;
+               name, "compatibility|compatibilityLevel|" SETTINGS_SUPPORTED) <
+               0;
 }
 
 /* Adds the checks of a level, which is BACKWARD if it is absent. */
@@ -122,6 +119,8 @@ static struct registry_config read_as_confluent(const struct scopes *s,
     add_level(&c, of_first(s, "compatibilityLevel"), arena);
     (void)json_in_bool(of_first_or_top(s, "normalize"), &c.normalize);
     (void)json_in_bool(of_first_or_top(s, "validateNewSchemas"), &c.validates);
+    (void)json_in_bool(of_first_or_top(s, "validateFields"),
+                       &c.validates_fields);
     (void)json_in_string(of_first_or_top(s, "compatibilityGroup"), arena,
                          &c.group);
     return c;
@@ -143,6 +142,7 @@ struct registry_config registry_config_of(const struct registry_state *state,
     struct registry_config c = read_as_confluent(&s, arena);
     (void)json_in_bool(nested(&s, "normalize"), &c.normalize);
     (void)json_in_bool(nested(&s, "validateNewSchemas"), &c.validates);
+    (void)json_in_bool(nested(&s, "validateFields"), &c.validates_fields);
     if (json_in_get(s.at[GLOBAL], SETTING_CONFIRMED).p == NULL) {
         s.at[GLOBAL] = (struct json_in){0};
     }
@@ -174,8 +174,9 @@ static bool has_defaults(struct wire_str scope)
     return scope.n == 0 || wire_str_equal(scope, GLOBAL_CONTEXT);
 }
 
-#define INHERITED_SETTINGS \
-    "compatibilityLevel|normalize|compatibilityGroup|" SETTINGS_SINCE_0_6
+#define INHERITED_SETTINGS                                                \
+    "compatibilityLevel|normalize|compatibilityGroup|" SETTINGS_SINCE_0_6 \
+    "|" SETTINGS_SINCE_0_7
 
 static void write_inherited(const struct registry_config *c,
                             struct json_out *out)
@@ -195,6 +196,9 @@ static void write_inherited(const struct registry_config *c,
     }
     if (!c->validates) {
         json_out_bool(out, "validateNewSchemas", false);
+    }
+    if (c->validates_fields) {
+        json_out_bool(out, "validateFields", true);
     }
     for (size_t i = 0; i < sizeof annotations / sizeof *annotations; i++) {
         if (annotations[i].value.p != NULL) {

@@ -36,6 +36,10 @@ extern const char *const registry_mode_names[];
     "defaultMetadata|overrideMetadata|defaultRuleSet|overrideRuleSet"
 /* Release 0.5.0 rejects registrations under these. */
 #define SETTINGS_SINCE_0_6 "validateNewSchemas|" SETTINGS_OF_ANNOTATIONS
+/* Release 0.6.0 ignores this one. */
+#define SETTINGS_SINCE_0_7 "validateFields"
+#define SETTINGS_SUPPORTED \
+    SETTINGS_OF_ALL_RELEASES "|" SETTINGS_SINCE_0_6 "|" SETTINGS_SINCE_0_7
 /* Marks the record of GLOBAL_CONTEXT once its level was set through Flotilla.
  * Release 0.5.0 ignored that scope, so an adopted record can only tighten. */
 #define SETTING_CONFIRMED "flotillaConfirmed"
@@ -47,7 +51,8 @@ struct registry_config {
     /* Only versions that agree in this metadata property are compared. May be
      * null. */
     struct wire_str group;
-    bool validates; /* validateNewSchemas */
+    bool validates;        /* validateNewSchemas */
+    bool validates_fields; /* validateFields */
     /* What is merged into each new version. Each may be absent. */
     struct json_in default_metadata, override_metadata;
     struct json_in default_rules, override_rules;

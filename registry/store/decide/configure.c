@@ -60,8 +60,8 @@ static bool check_setting(struct decider *d, struct json_in name,
         return DECIDE_FAIL(
             d, REGISTRY_INVALID_CONFIG,
             "The setting `%.100s` is not supported. The settings "
-            "are compatibility|%s|%s.",
-            text.p, SETTINGS_OF_ALL_RELEASES, SETTINGS_SINCE_0_6);
+            "are compatibility|%s.",
+            text.p, SETTINGS_SUPPORTED);
     }
     enum json_in_type type = json_in_type(value);
     if (type == JSON_IN_NULL) {
@@ -75,10 +75,16 @@ static bool check_setting(struct decider *d, struct json_in name,
     if (choice_index(text, SETTINGS_OF_ANNOTATIONS) >= 0) {
         return check_annotation(d, text.p, value);
     }
-    if (choice_index(text, "normalize|validateNewSchemas") >= 0 &&
+    if (choice_index(text, "normalize|validateNewSchemas|validateFields") >=
+            0 &&
         type != JSON_IN_BOOL) {
         return DECIDE_FAIL(d, REGISTRY_INVALID_CONFIG,
                            "`%s` must be true or false.", text.p);
+    }
+    bool is_on = false;
+    if (wire_str_is(text, "validateFields") && json_in_bool(value, &is_on) &&
+        is_on && d->write->may_have_0_6) {
+        return decide_needs_level(d, "The setting `validateFields`", 20);
     }
     if (choice_index(text, "alias|compatibilityGroup") >= 0 &&
         (type != JSON_IN_STRING || value.n > LIMIT_REGISTRY_SUBJECT)) {
@@ -147,7 +153,7 @@ bool decide_set_config(struct decider *d)
     static const char *const names[] = {
         "normalize",          "alias",           "compatibilityGroup",
         "validateNewSchemas", "defaultMetadata", "overrideMetadata",
-        "defaultRuleSet",     "overrideRuleSet"};
+        "defaultRuleSet",     "overrideRuleSet", "validateFields"};
     struct wire_str scope = d->write->subject, level = WIRE_NULL_STR;
     if (!check_scope(d) || !check_config(d, &level) || !decide_check_mode(d)) {
         return false;

@@ -21,13 +21,17 @@ bool decide_check_mode(struct decider *d)
             : arena_printf(d->arena, "Subject '%.*s'", REGISTRY_STR(scope)));
 }
 
+bool decide_needs_level(struct decider *d, const char *what, int level)
+{
+    return DECIDE_FAIL(d, REGISTRY_NOT_PERMITTED,
+                       "%s needs feature level %d. Upgrade all brokers, then "
+                       "run `flotilla cluster finalize`.",
+                       what, level);
+}
+
 bool decide_check_upgraded(struct decider *d, const char *what)
 {
-    return !d->write->may_have_0_5 ||
-           DECIDE_FAIL(d, REGISTRY_NOT_PERMITTED,
-                       "%s needs feature level 19. Upgrade all brokers, then "
-                       "run `flotilla cluster finalize`.",
-                       what);
+    return !d->write->may_have_0_5 || decide_needs_level(d, what, 19);
 }
 
 static bool decide_skip(struct decider *d)

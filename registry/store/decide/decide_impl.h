@@ -26,6 +26,8 @@ struct decider {
 /* decide.c */
 /* Rejects the write if its subject is read-only. */
 bool decide_check_mode(struct decider *d);
+/* Rejects the write, because `what` needs a higher feature level. */
+bool decide_needs_level(struct decider *d, const char *what, int level);
 /* Rejects the write while brokers of release 0.5.0 may be running, which would
  * mishandle `what`. */
 bool decide_check_upgraded(struct decider *d, const char *what);

@@ -227,6 +227,13 @@ static bool check_compatibility(struct decider *d, struct registry_proposal *p)
         reasons = arena_printf(d->arena, "%s%s%s", reasons, i > 0 ? "; " : "",
                                verdict.messages[i]);
     }
+    if (verdict.breaks_reserved) {
+        return DECIDE_FAIL(
+            d, REGISTRY_INCOMPATIBLE,
+            "The schema is incompatible with the reserved fields "
+            "of subject '%.*s', which has validateFields. %s",
+            REGISTRY_STR(p->subject), reasons);
+    }
     return verdict.compatible ||
            DECIDE_FAIL(d, REGISTRY_INCOMPATIBLE,
                        "The schema is incompatible with an earlier schema of "
@@ -337,6 +344,9 @@ bool decide_registration(struct decider *d)
         return false;
     }
     bool importing = registry_mode_of(d->state, p.subject) == REGISTRY_IMPORT;
+    if (importing && p.version == 0) {
+        p.version = p.version_property;
+    }
     if (!proposal_find(&p, true, &found) && !(importing && d->write->force)) {
         return false;
     }

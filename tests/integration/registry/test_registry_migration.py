@@ -41,7 +41,7 @@ def test_a_dry_run_lists_the_differences_and_the_rest_works(new_site):
         version(":.eu:plain", 1, REQUIRED),
         config(":.__GLOBAL:", compatibilityLevel="FULL"),
         config(":.eu:", compatibilityLevel="NONE"),
-        config("rows", validateFields=True, defaultMetadata={"properties": {"team": "db"}}),
+        config("rows", validateRules=True, defaultMetadata={"properties": {"team": "db"}}),
     )
     found = [("ignored-setting", "rows"), ("unparsable", "edition"), ("invalid-as-new", "old")]
     assert (
@@ -60,7 +60,7 @@ def test_a_dry_run_lists_the_differences_and_the_rest_works(new_site):
 
     assert new.json(command, PARTLY)["copied"] == 5
     assert new.json(command, PARTLY)["copied"] == 0
-    assert '"validateFields" is not supported' in old.run("schema adopt", PARTLY).stderr
+    assert '"validateRules" is not supported' in old.run("schema adopt", PARTLY).stderr
     for site in old, new:
         assert ok(site.http.get("/schemas/ids/1"))["schema"] == EDITION
         assert code(register(site.http, "plain", BREAKING)) == 409
@@ -106,3 +106,28 @@ def test_what_the_last_release_cannot_use_waits_for_finalization(build, flotilla
         upgrade(3)
         mixed.call("cluster finalize --yes")
         comes_to(lambda: codes(upgraded), lambda found: found == [200] * 3)
+
+
+@pytest.mark.slow
+def test_reserved_fields_wait_for_finalization(build, flotilla, port):
+    def turn(on):
+        return code(cluster.registry(1).put("/config", json={"validateFields": on}))
+
+    def restart_as(binary):
+        cluster.binary = str(binary)
+        cluster.end(1)
+        cluster.restart(1)
+        cluster.healthy()
+
+    old = release(os.path.relpath(build, ROOT), "0.6.0")
+    metadata = {"properties": {"confluent:reserved": "b"}}
+    with RegistryCluster(old, 1, port) as cluster:
+        ok(register(cluster.registry(1), "kept", record("Kept", "a"), metadata=metadata))
+        restart_as(flotilla)
+        assert (turn(True), turn(False)) == (42205, 200)
+        restart_as(f"{old}/flotilla")
+        ok(register(cluster.registry(1), "kept", record("Kept", "a", "b")))
+        restart_as(flotilla)
+        cluster.call("cluster finalize --yes")
+        comes_to(lambda: turn(True), lambda status: status == 200)
+        assert code(register(cluster.registry(1), "kept", record("Kept", "b", "c"))) == 409

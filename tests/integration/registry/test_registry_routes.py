@@ -56,7 +56,7 @@ def test_errors(registry):
         "/subjects/none/versions": 40401,
         "/subjects/errors-value/versions/2": 40402,
         "/subjects/errors-value/versions/0": 42202,
-        "/subjects/errors-value/versions/1?format=ignore_extensions": 400,
+        "/subjects/errors-value/versions/1?format=pretty": 400,
         "/subjects/errors-value/versions/1?findTags=PII": 400,
         "/subjects?deleted=maybe": 400,
         "/config/errors-value": 40408,
@@ -88,7 +88,7 @@ def test_compatibility_and_configuration(registry):
 
     config = "/config/check-value"
     assert ok(registry.get(config + "?defaultToGlobal=true")) == {"compatibilityLevel": "BACKWARD"}
-    assert code(registry.put(config, json={"validateFields": True})) == 42203
+    assert code(registry.put(config, json={"validateRules": True})) == 42203
     assert ok(registry.put(config, json={"compatibility": "NONE"})) == {"compatibility": "NONE"}
     assert ok(registry.post(path + "/1", json=body)) == {"is_compatible": True}
     assert ok(registry.delete(config)) == {"compatibilityLevel": "NONE"}
@@ -98,6 +98,31 @@ def test_compatibility_and_configuration(registry):
     second = ok(register(registry, "nickname", record("Check", "c"), metadata=tagged))
     assert (second["subject"], second["version"]) == ("check-value", 2)
     assert ok(registry.get("/subjects/nickname/metadata?key=team&value=a+b")) == second
+
+
+def test_reserved_fields(registry):
+    setting = {"validateFields": True}
+    assert ok(registry.put("/config/reserved-value", json=setting)) == setting
+    assert ok(registry.get("/config/reserved-value?defaultToGlobal=true"))["validateFields"]
+    metadata = {"properties": {"confluent:reserved": "b"}}
+    ok(register(registry, "reserved-value", record("Kept", "a"), metadata=metadata))
+    path = "/compatibility/subjects/reserved-value/versions/latest?verbose=true"
+    verdict = ok(registry.post(path, json={"schema": record("Kept", "a", "b")}))
+    assert not verdict["is_compatible"]
+    assert "FIELD_CONFLICTS_WITH_RESERVED_FIELD" in verdict["messages"][0]
+
+
+def test_a_schema_without_extensions_keeps_its_message_paths(registry):
+    text = """message M { repeated AEntry a = 1; extensions 9;
+        message AEntry { option map_entry = true; optional bool key = 1; optional bool value = 2; }
+        message After {} }"""
+    added = ok(register(registry, "extended-value", text, schemaType="PROTOBUF"))
+    path = f"/schemas/ids/{added['id']}?format=ignore_extensions"
+    assert "extensions 9" in added["schema"] and "message AEntry" in added["schema"]
+    shown = ok(registry.get(path))
+    assert "extensions" not in shown["schema"] and "message AEntry" in shown["schema"]
+    assert shown["guid"] == added["guid"]
+    assert "map<" in ok(registry.get(path, headers={"User-Agent": "Go-http-client/1.1"}))["schema"]
 
 
 def test_references_and_deletes(registry):

@@ -373,6 +373,67 @@ TEST(test_protobuf__compares_referenced_messages)
     ck_assert_str_eq(findings.items[0].path, "Node.id");
 }
 
+/* A file that imports the message Money from `package`. */
+static schema order_with(const char *package, const char *money)
+{
+    const char *statement =
+        package[0] != '\0' ? arena_printf(&arena, "package %s;", package) : "";
+    return parse_with(
+        arena_printf(&arena,
+                     P3 "package shop; import 'lib.proto'; message Order {"
+                        "%s.Money total = 1; map<int32, %s.Money> tax = 2; }",
+                     package, package),
+        parse(arena_printf(&arena, P3 "%s message Money { %s }", statement,
+                           money)));
+}
+
+TEST(test_protobuf__a_message_may_move_to_another_package)
+{
+    const char *money = "int64 cents = 1; Unit unit = 2; message Unit {}";
+    schema old = order_with("common.v1", money);
+    ck_assert_int_eq(check(order_with("shared", money), old, false).n, 0);
+    ck_assert_int_eq(check(order_with("", money), old, false).n, 0);
+
+    struct schema_findings findings =
+        check(order_with("shared", "string cents = 1;"), old, false);
+    ck_assert_int_eq(findings.n, 1);
+    ck_assert_str_eq(findings.items[0].path, "shared.Money.cents");
+    findings = check(order_with("shared", "Unit unit = 2; } message Unit {"),
+                     old, false);
+    ck_assert_str_eq(findings.items[0].rule, "FIELD_NAMED_TYPE_CHANGED");
+}
+
+TEST(test_protobuf__warns_if_a_renamed_oneof_loses_a_field)
+{
+    struct schema_findings findings =
+        check(parse(M3("oneof p { bool a = 1; }")),
+              parse(M3("oneof o { bool a = 1; bool b = 2; }")), false);
+    ck_assert(!findings.incompatible && findings.n == 1);
+    ck_assert_str_eq(findings.items[0].path, "M.b");
+}
+
+TEST(test_protobuf__prints_without_extensions)
+{
+    schema with = parse(
+        "import 'google/protobuf/descriptor.proto';"
+        "option (mine) = 1; option java_package = 'p';"
+        "extend google.protobuf.FileOptions { optional int32 mine = 5000; }"
+        "extend google.protobuf.FieldOptions { optional int32 max = 5000; }"
+        "message M { extensions 9;"
+        "optional int32 a = 1 [(max) = 3, (confluent.field_meta).doc = 'd'];"
+        "optional int32 b = 2 [(max) = 3];"
+        "extend M { optional group G = 9 {} } message After {} }");
+    schema without = parse(
+        "import 'google/protobuf/descriptor.proto'; option java_package = 'p';"
+        "message M { optional int32 a = 1 [(confluent.field_meta).doc = 'd'];"
+        "optional int32 b = 2; message G {} message After {} }");
+    ck_assert_str_eq(print(with, SCHEMA_STYLE_NO_EXTENSIONS),
+                     print(without, SCHEMA_STYLE_STORED));
+    schema descriptor = parse(print(with, SCHEMA_STYLE_SERIALIZED));
+    ck_assert(same_identity(
+        parse(print(descriptor, SCHEMA_STYLE_NO_EXTENSIONS)), without));
+}
+
 /* ---- records ------------------------------------------------------------- */
 static const char *const record_schema = P3
     "package shop; import 'google/protobuf/any.proto';"

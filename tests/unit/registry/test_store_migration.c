@@ -1,5 +1,6 @@
 /* The schemas and settings that Confluent's registry accepts, and what a
  * cluster with brokers of release 0.5.0 may store of them. */
+#include "registry/store/annotations.h"
 #include "registry/store/differences.h"
 #include "tests/unit/registry/store_world.h"
 #include "tests/unit/support/runner/test.h"
@@ -151,6 +152,89 @@ TEST(test_annotations__of_the_configuration_are_merged)
     EXPECT(world.last.n_records, 0);
     EXPECT(send_body(REGISTRY_SET_CONFIG, "a", "{'defaultMetadata':[]}"),
            REGISTRY_INVALID_CONFIG);
+}
+
+/* ---- metadata ------------------------------------------------------------ */
+static const char *with_property(const char *members, const char *name,
+                                 const char *value)
+{
+    return TEXT("{%s,'metadata':{'properties':{'team':'db','%s':'%s'}}}",
+                members, name, value);
+}
+
+/* Registers the n-th schema with a confluent:version, and returns its version.
+ */
+static int post_as(const char *subject, int n, const char *version)
+{
+    int id =
+        post(subject, with_property(schema(n), "confluent:version", version));
+    return id < 0 ? id : world.last.version;
+}
+
+TEST(test_version_property__a_fetched_schema_can_be_edited)
+{
+    EXPECT(post_as("a", 1, "1"), 1);
+    EXPECT(post_as("a", 2, "1"), 2);
+    ck_assert_int_eq(metadata_version(version_of("a", 2)->schema->metadata), 2);
+    /* A repeated request, and an unedited schema, add nothing. */
+    EXPECT(post_as("a", 2, "1"), 2);
+    EXPECT(post_as("a", 1, "1"), 1);
+    EXPECT(post_as("a", 1, "none"), 1);
+    /* An edit that restores version 1, and a request for the next version. */
+    EXPECT(post_as("a", 1, "2"), 3);
+    EXPECT(post_as("a", 1, "4"), 4);
+    EXPECT(post_as("copy", 1, "4"), 1);
+    EXPECT(send_body(REGISTRY_SET_MODE, "imported", "{'mode':'IMPORT'}"),
+           REGISTRY_OK);
+    EXPECT(post("imported", with_property(TEXT("'id':90,%s", schema(1)),
+                                          "confluent:version", "7")),
+           90);
+    EXPECT(world.last.version, 7);
+}
+
+TEST(test_version_property__may_be_on_one_side_only)
+{
+    const char *plain =
+        TEXT("{%s,'metadata':{'properties':{'team':'db'}}}", schema(1));
+    EXPECT(post_as("a", 1, "0"), 1);
+    EXPECT(post("a", plain), 1);
+    EXPECT(post("b", plain), 2);
+    EXPECT(post_as("b", 1, "1"), 1);
+    EXPECT(post_as("b", 1, "0"), 2);
+}
+
+/* Schemas with the top-level field `id`, and the nested field `inner`. */
+static const char *const with_id[] = {
+    "'schema':'{`type`:`record`,`name`:`R`,`fields`:[{`name`:`id`,`type`:"
+    "{`type`:`record`,`name`:`N`,`fields`:[{`name`:`inner`,`type`:`int`}]}}]}'",
+    "'schemaType':'JSON','schema':'{`properties`:{`id`:{`properties`:"
+    "{`inner`:{}}}}}'",
+    "'schemaType':'PROTOBUF','schema':'syntax = `proto3`; message First {} "
+    "message R { N id = 1; message N { bool inner = 1; } }'",
+};
+
+static int post_reserving(const char *subject, const char *members,
+                          const char *names)
+{
+    return post(subject, with_property(members, "confluent:reserved", names));
+}
+
+TEST(test_reserved_fields__are_checked_at_any_level, 0, COUNT(with_id))
+{
+    EXPECT(post_reserving("unchecked", with_id[_i], "id"), 1);
+    configure("", "{'validateFields':true}");
+    configure("a", "{'compatibility':'NONE'}");
+    EXPECT(post_reserving("unchecked", with_id[_i], "id"), 1);
+    EXPECT(post_reserving("a", with_id[_i], "old,, id "), -409);
+    CONTAINS(world.last.error.message, "id: The name is listed");
+    EXPECT(post_reserving("a", with_id[_i], "inner, old"), 2);
+    EXPECT(post_reserving("a", with_id[_i], "inner"), -409);
+    CONTAINS(world.last.error.message, "old: The name is no longer reserved");
+    EXPECT(post_reserving("a", with_id[_i], "old,f1,inner"), 3);
+    /* A serializer sends no metadata, and inherits the names. */
+    EXPECT(post("a", body(1)), -409);
+    configure("a", "{'validateFields':false}");
+    EXPECT(post("a", body(1)), 4);
 }
 
 /* ---- schemas ------------------------------------------------------------- */
@@ -311,7 +395,7 @@ TEST(test_differences__are_listed)
                TEXT("{'id':%d,%s", i + 1, versions[i][1] + 1));
     }
     adopt_setting("CONFIG", "",
-                  "{'compatibilityLevel':'FULL','validateFields':true}");
+                  "{'compatibilityLevel':'FULL','validateRules':true}");
     registry_find_differences(world.state, true, note, (void *)&list);
     ck_assert_str_eq(list,
                      TEXT(" %d: %d::.x:a %d:old %d:text", DIFFERENCE_IGNORED,

@@ -194,9 +194,7 @@ TEST(test_metadata__is_inherited_and_groups_versions)
                    "2"));
     ck_assert_ptr_nonnull(second->rule_set.p);
     EXPECT(post("a", "{" BREAKING "}"), -409);
-    EXPECT(post("a", "{" BREAKING
-                     ",'metadata':{'properties':{'confluent:version':'9'}}}"),
-           -42201);
+    EXPECT(post("a", "{" BREAKING ",'version':9}"), -42201);
     EXPECT(post("a", "{" BREAKING ",'metadata':{'properties':{'major':'2'}}}"),
            3);
 }
@@ -327,7 +325,8 @@ TEST(test_delete__of_a_large_subject_takes_several_batches)
 TEST(test_config__rejects_what_is_not_implemented)
 {
     static const char *const invalid[] = {"{'compatibility':'SOME'}",
-                                          "{'validateFields':true}",
+                                          "{'validateRules':true}",
+                                          "{'validateFields':1}",
                                           "{'defaultRuleSet':{'rules':[]}}",
                                           "{'compatibilityPolicy':'LENIENT'}",
                                           "{'normalize':'yes'}",
