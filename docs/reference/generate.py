@@ -187,7 +187,7 @@ def metrics(build: Path) -> str:
     )
     introduction = "[Monitoring](../monitoring.md) explains how to collect these."
     return "\n".join([
-        header("Metrics and alerts", "the tables in admin/", introduction),
+        header("Metrics and alerts", "the tables in monitoring/", introduction),
         "## Metrics\n",
         "Served at `/metrics`. Counters start at 0 when the broker starts.\n",
         metric_table(tables(ROOT, build, "monitoring/metrics.c")["metrics"]),
