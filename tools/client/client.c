@@ -394,7 +394,9 @@ int client_no_answer(const struct cli *cli, const char *what)
 static int16_t records_api(const struct cli *cli)
 {
     const char *name = cli_command_name(cli);
-    return strstr(name, "produce") != NULL   ? API_PRODUCE
+    bool writes =
+        strstr(name, "produce") != NULL || strstr(name, "latency") != NULL;
+    return writes                            ? API_PRODUCE
            : strstr(name, "consume") != NULL ? API_FETCH
                                              : -1;
 }

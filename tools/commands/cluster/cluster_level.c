@@ -87,9 +87,12 @@ static enum kafka_error raise_level(const struct cli *cli,
     enum kafka_error error = KAFKA_REQUEST_TIMED_OUT;
     if (client_request(&call, &request, NULL, &response)) {
         error = (enum kafka_error)response.error_code;
-        snprintf(text, sizeof text, "%.*s",
-                 response.error_message.n > 0 ? response.error_message.n : 0,
-                 response.error_message.p);
+        struct wire_str message = response.error_message;
+        if (error == KAFKA_CLUSTER_AUTHORIZATION_FAILED) {
+            message = admin_denial(call.api, response.error_code, message);
+        }
+        snprintf(text, sizeof text, "%.*s", message.n > 0 ? message.n : 0,
+                 message.p);
     } else {
         snprintf(text, sizeof text, "%s", client_why());
     }

@@ -124,10 +124,11 @@ static int recover(const struct cli *cli, json_t *rows)
     }
     bool answered = client_change(&call, &in, NULL, &out, &status);
     if (answered && out.error_code != 0) {
-        status = cli_fail(
-            cli, EXIT_REFUSED,
-            "The cluster rejected the unclean leader election (%s, %d).",
-            kafka_error_name(out.error_code), out.error_code);
+        struct wire_str reason = admin_reason(out.error_code, WIRE_NULL_STR);
+        status = cli_fail(cli, EXIT_REFUSED,
+                          "The unclean leader election failed: %.*s (%s, %d).",
+                          reason.n, reason.p, kafka_error_name(out.error_code),
+                          out.error_code);
     } else if (answered) {
         for (int i = 0; i < out.n_replica_election_results && (size_t)i < n;
              i++) {

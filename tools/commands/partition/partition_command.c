@@ -81,9 +81,10 @@ static const struct output_column columns[] = {
 /* Prints a top-level error of the response. */
 static int print_error(const struct cli *cli, int16_t error)
 {
+    struct wire_str reason = admin_reason(error, WIRE_NULL_STR);
     return cli_fail(cli, EXIT_REFUSED,
-                    "The cluster rejected the reassignment request (%s, %d).",
-                    kafka_error_name(error), error);
+                    "The reassignment request failed: %.*s (%s, %d).", reason.n,
+                    reason.p, kafka_error_name(error), error);
 }
 
 json_t *partition_moving(const struct cli *cli, int *status)

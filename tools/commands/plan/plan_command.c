@@ -75,6 +75,7 @@ int plan_list_run(struct cli *cli)
 
 static int no_plan(const struct cli *cli)
 {
+    node_warn_hidden(cli);
     return cli_fail(cli, EXIT_NOT_FOUND,
                     "Plan %s does not exist, or has finished. Run `flotilla "
                     "plan list` to see the plans.",
@@ -230,11 +231,14 @@ int plan_cancel_run(struct cli *cli)
             json_array_append(back, row);
         }
     }
-    status = stop_plan(cli, name);
-    if (status == EXIT_DONE && json_array_size(back) > 0) {
-        status = cli_has(cli, "dry-run")
-                     ? permissions_to_alter(cli, EXIT_REFUSED)
-                     : partition_move_cancel(cli, back);
+    /* Check first, so that a denial does not leave the plan half cancelled. */
+    bool reverts = json_array_size(back) > 0;
+    status = reverts ? permissions_to_alter(cli, EXIT_REFUSED) : EXIT_DONE;
+    if (status == EXIT_DONE) {
+        status = stop_plan(cli, name);
+    }
+    if (status == EXIT_DONE && reverts && !cli_has(cli, "dry-run")) {
+        status = partition_move_cancel(cli, back);
     }
     if (status == EXIT_DONE) {
         output_rows(cli, back, columns);

@@ -14,6 +14,7 @@
 #include "tools/cli/output.h"
 #include "tools/commands/partition/partition_command.h"
 #include "tools/cli/partition_index.h"
+#include "tools/query/permissions.h"
 
 /* The rate is measured over polls half a second apart. A few polls are enough
  * if they agree. Otherwise more are taken, so that a brief disk stall has
@@ -305,5 +306,11 @@ json_t *plans_query(const struct cli *cli, bool rates, int *status)
     }
     move_watch_free(&watch);
     json_decref(first);
+    if (plans != NULL && !permissions_on_cluster(cli, ACL_DESCRIBE_CONFIGS)) {
+        cli_fail(cli, EXIT_DONE,
+                 "Warning: Drains, removals and balances are hidden from this "
+                 "user. To see them: flotilla acl allow USER describe-configs "
+                 "cluster");
+    }
     return plans;
 }

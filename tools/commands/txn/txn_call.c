@@ -46,10 +46,12 @@ int txn_fail(const struct cli *cli, const struct coordinator_call *call)
         return client_no_answer(cli,
                                 "The transaction coordinator did not respond");
     }
+    struct wire_str reason = admin_reason(call->error, WIRE_NULL_STR);
     return cli_fail(cli, temporary ? EXIT_TIMED_OUT : EXIT_REFUSED,
                     "The request to the coordinator of transactional id %s "
-                    "failed (%s, %d).",
-                    call->name, kafka_error_name(call->error), call->error);
+                    "failed: %.*s (%s, %d).",
+                    call->name, reason.n, reason.p,
+                    kafka_error_name(call->error), call->error);
 }
 
 bool txn_request_state(const struct cli *cli, const char *id,
