@@ -8,13 +8,11 @@
 
 #include "base/codec/codec.h"
 
-#define DENIAL_TEXT_SIZE 96
-
 bool error_is_denial(int16_t code);
 /* Returns the first such error of a response, or KAFKA_NONE. */
 int16_t denial_find(int16_t api, int version, const void *response);
-/* Returns `out`, with a text such as "`read` on the group".
- * `code` is a denial. */
-const char *denial_text(int16_t api, int16_t code, char out[DENIAL_TEXT_SIZE]);
+/* A text such as "`read` on the group", from the `permission` lines of the
+ * API's schema. `code` is a denial. */
+const char *denial_text(int16_t api, int16_t code);
 
 #endif

@@ -5,11 +5,11 @@
 
 #include "base/kafka_error.h"
 #include "client/client_impl.h"
-#include "schema/apis.h"
 #include "schema/delete_topics.h"
 #include "schema/find_coordinator.h"
 #include "schema/incremental_alter_configs.h"
 #include "schema/metadata.h"
+#include "schema/policies.h"
 
 #define PAUSE_MS 100
 /* The initial ApiVersions timeout. It doubles after each pass over the brokers
@@ -28,17 +28,13 @@
 /* ---- the policy ---------------------------------------------------------- */
 bool kafka_api_is_read(int16_t api)
 {
-    const char *name = codec_api_find(api)->name;
-    return strncmp(name, "describe_", 9) == 0 ||
-           strncmp(name, "list_", 5) == 0 ||
-           strstr(name, "_describe") != NULL || api == API_METADATA ||
-           api == API_API_VERSIONS || api == API_FIND_COORDINATOR ||
-           api == API_OFFSET_FETCH || api == API_FETCH ||
-           api == API_EXPLAIN_GROUP;
+    return api_only_reads(api);
 }
 
-static bool only_sets(const struct incremental_alter_configs_request *in)
+/* An API with `retry depends` has a function may_repeat_NAME here. */
+static bool may_repeat_incremental_alter_configs(const struct kafka_call *call)
 {
+    const struct incremental_alter_configs_request *in = call->request;
     for (int i = 0; i < in->n_resources; i++) {
         for (int k = 0; k < in->resources[i].n_configs; k++) {
             if (in->resources[i].configs[k].config_operation >= CONFIG_APPEND) {
@@ -49,9 +45,8 @@ static bool only_sets(const struct incremental_alter_configs_request *in)
     return true;
 }
 
-/* Whether a DeleteTopics request uses only topic ids, and so is safe to retry.
- * A name may belong to a new topic by the second attempt. */
-static bool deletes_by_id(const struct kafka_call *call)
+/* Only a request that identifies every topic by its id. */
+static bool may_repeat_delete_topics(const struct kafka_call *call)
 {
     const struct delete_topics_request *in = call->request;
     for (int i = 0; i < in->n_topics; i++) {
@@ -65,29 +60,13 @@ static bool deletes_by_id(const struct kafka_call *call)
 static bool is_idempotent(const struct kafka_call *call)
 {
     switch (call->api) {
-        case API_INCREMENTAL_ALTER_CONFIGS:
-            return only_sets(call->request);
-        case API_DELETE_TOPICS:
-            return deletes_by_id(call);
-        case API_ADOPT_TIER:
-        case API_BALANCE_CLUSTER:
-        case API_DRAIN_BROKER:
-        case API_REPLACE_DISK:
-        case API_ALTER_CLIENT_QUOTAS:
-        case API_ALTER_SHARE_GROUP_OFFSETS:
-        case API_CREATE_ACLS:
-        case API_CREATE_PARTITIONS:
-        case API_CREATE_TOPICS:
-        case API_DELETE_GROUPS:
-        case API_DELETE_RECORDS:
-        case API_DELETE_SHARE_GROUP_OFFSETS:
-        case API_OFFSET_COMMIT:
-        case API_OFFSET_DELETE:
-        case API_REDRIVE_SHARE_GROUP: /* a repeat only redelivers records */
-        case API_UPDATE_FEATURES:
-            return true;
+#define CHECK(key, name) \
+    case key:            \
+        return may_repeat_##name(call);
+        API_RETRY_DEPENDS(CHECK)
+#undef CHECK
         default:
-            return false;
+            return api_is_idempotent(call->api);
     }
 }
 

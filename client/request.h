@@ -1,8 +1,9 @@
 /* A request that finds its broker, and is retried until a deadline.
  *
  * After a lost response, a read is always sent again, an idempotent change at
- * most twice more, and any other change never. A broker gets a request only if
- * it has just responded, so a change is not lost in a hung broker. */
+ * most twice more, and any other change never (`retry` in net/schema). A broker
+ * gets a request only if it has just responded, so a change is not lost in a
+ * hung broker. */
 #ifndef CLIENT_REQUEST_H
 #define CLIENT_REQUEST_H
 

@@ -22,7 +22,7 @@ $(CONSOLE_DIR)/disabled: FORCE
 # A plain `make` does not wait again for libraries that were unavailable.
 CONSOLE_RETRY := $(and $(wildcard $(CONSOLE_DIR)/missing), \
   $(filter 1 console-deps test-programs all-programs,$(CONSOLE) $(MAKECMDGOALS)),FORCE)
-$(CONSOLE_DIR)/assets.c: $(CONSOLE_SRC) $(SCHEMA) http/console/admin_apis.c \
+$(CONSOLE_DIR)/assets.c: $(CONSOLE_SRC) $(SCHEMA) net/schema/declarations.py \
     $(CONSOLE_DIR)/disabled $(CONSOLE_RETRY) | $(B)/.required $(filter console-deps,$(MAKECMDGOALS))
 	@echo "  WEB  console"
 	$(Q)python3 console/scripts/bundle.py $(@D) $(CONSOLE)
@@ -37,7 +37,7 @@ console/node_modules/.installed: console/package-lock.json | console-deps
 	@echo "  NPM  $<"
 	$(Q)cd console && npm ci --include=dev --prefer-offline --loglevel=error >/dev/null
 	@touch $@
-console/generated/apis.ts: console/scripts/apis.py http/console/admin_apis.c $(SCHEMA)
+console/generated/apis.ts: console/scripts/apis.py net/schema/declarations.py $(SCHEMA)
 	@mkdir -p $(@D)
 	$(Q)python3 $< >$@.new && mv $@.new $@
 

@@ -2,7 +2,7 @@
 SCHEMA := $(wildcard net/schema/*.schema)
 GEN_DIR := $(B)/gen/schema
 GEN_NAMES := $(SCHEMA:net/schema/%.schema=%) apis
-GEN_H := $(GEN_NAMES:%=$(GEN_DIR)/%.h)
+GEN_H := $(patsubst %,$(GEN_DIR)/%.h,$(GEN_NAMES) handlers policies previews)
 GEN_C := $(GEN_NAMES:%=$(GEN_DIR)/%.c)
 GEN_OBJ := $(GEN_C:%.c=%.o)
 # What must be there before anything is compiled. The generator leaves files
@@ -15,10 +15,11 @@ $(B)/gen/base/release.h: VERSION
 	@mkdir -p $(@D)
 	@echo '#define FLOTILLA_RELEASE "$(RELEASE)"' >$@
 
-$(GEN_DIR)/.stamp: net/schema/generate.py $(SCHEMA) | $(RAFT_A)
+$(GEN_DIR)/.stamp: net/schema/generate.py net/schema/declarations.py $(SCHEMA) | $(RAFT_A)
 	@mkdir -p $(@D)
 	@echo python3 net/schema/generate.py
 	@python3 net/schema/generate.py $(GEN_DIR) $(SCHEMA)
+	@python3 net/schema/declarations.py $(GEN_DIR) $(SCHEMA)
 	@touch $@
 $(GEN_H) $(GEN_C): $(GEN_DIR)/.stamp
 	@:

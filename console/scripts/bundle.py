@@ -14,7 +14,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from apis import ROOT, openapi
+from apis import ROOT, module, openapi
 
 SOURCES = ROOT / "console"
 LIBRARIES = ("preact", "uplot")
@@ -64,6 +64,8 @@ def bundle(folder: Path) -> dict[str, bytes]:
     shutil.rmtree(folder / "src", ignore_errors=True)
     shutil.copytree(SOURCES / "src", folder / "src")
     shutil.copyfile(SOURCES / "tsconfig.json", folder / "tsconfig.json")
+    (folder / "generated").mkdir(exist_ok=True)
+    (folder / "generated/apis.ts").write_text(module())
     files = {
         path.name: path.read_bytes()
         for path in (SOURCES / "static").iterdir()

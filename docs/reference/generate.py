@@ -15,6 +15,8 @@ from c_tables import Row, tables
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
+sys.path.append(str(ROOT / "net/schema"))
+import declarations  # noqa: E402
 
 # Kafka's maximum for a type, which the tables use to mean "no limit".
 UNBOUNDED = (2**31 - 1, 2**63 - 1, -(2**63))
@@ -254,29 +256,49 @@ def commands(build: Path) -> str:
     return "\n".join(parts)
 
 
-def served_apis() -> dict[int, tuple[str, str]]:
-    """Key to name and versions, for the APIs that brokers serve."""
-    dispatch = (ROOT / "net/api/dispatch.c").read_text()
-    served = {}
-    for file in sorted((ROOT / "net/schema").glob("*.schema")):
-        lines = dict(re.findall(r"^(api|versions|offer|own) (.+)$", file.read_text(), re.MULTILINE))
-        if "api" not in lines:
-            continue
-        key, name = lines["api"].split()
-        if f"{{API_{name.upper()}," in dispatch:
-            # The oldest version that can be decoded, up to the newest that is offered.
-            oldest = lines["versions"].split("-")[0]
-            newest = (lines.get("offer") or lines["own"]).split("-")[-1]
-            versions = oldest if oldest == newest else f"{oldest}-{newest}"
-            served[int(key)] = (name.title().replace("_", ""), versions)
-    return served
+def api_name(api: declarations.Api) -> str:
+    return api.name.title().replace("_", "")
+
+
+def permission_text(permission: declarations.Permission) -> str:
+    resources = " or ".join(permission.resources).replace("-", " ")
+    operations = " and ".join(map(code, permission.operations))
+    text = f"{operations} on the {resources}" if operations else "None"
+    return f"{text} ({permission.note})" if permission.note else text
+
+
+def api_row(api: declarations.Api) -> list[str]:
+    return [
+        api_name(api),
+        "; ".join(map(permission_text, api.permissions)),
+        api.retry,
+        api.routes[-1].owner.replace("-", " "),
+        "" if api.console is None else str(api.console),
+        ", ".join(code(preview.name) for preview in api.previews),
+    ]
+
+
+API_COLUMNS = """\
+## Permissions, retries and routes
+
+A command often sends several requests, so [its permissions](permissions.md) are listed separately.
+
+- **Retry** is what a command does after a lost response. It always sends a `read` again, an
+  `idempotent` change at most twice more, and others `never`. With `depends`, only some requests
+  are idempotent.
+- **Served by** is where a [gateway](../gateway.md) or the REST API sends the request. With
+  `connection`, it never leaves the client's broker.
+- **Console** is the version of the API's JSON form, `POST /v1/admin/{api}`.
+- **Preview** names the [operations that have warnings](operations.md#previews).
+"""
 
 
 def apis() -> str:
     lines = (HERE / "kafka-apis.txt").read_text().splitlines()
     fields = (line.split() for line in lines if not line.startswith("#"))
     kafka = {int(key): (name, versions) for key, name, versions in fields}
-    ours = served_apis()
+    served = declarations.load()
+    ours = {api.key: (api_name(api), "-".join(map(str, sorted({*api.versions})))) for api in served}
     rows = []
     for key in sorted(kafka.keys() | ours.keys()):
         name = (kafka.get(key) or ours[key])[0]
@@ -289,11 +311,16 @@ def apis() -> str:
         "[Coming from Kafka](../compatibility.md) describes differences in behavior.\n\n"
         "Keys from 10000 up are Flotilla's own, and ApiVersions lists them only to Flotilla's\n"
         "clients. As in Kafka, Produce is advertised from version 0, because old clients check\n"
-        "for it."
+        "for it. [The second table](#permissions-retries-and-routes) has each API's permission."
     )
     return "\n".join([
         header("Kafka APIs", "net/schema and kafka-apis.txt", introduction),
         table(["Key", "API", "Flotilla", "Kafka 4.4.0"], rows),
+        API_COLUMNS,
+        table(
+            ["API", "Permission", "Retry", "Served by", "Console", "Preview"],
+            sorted(map(api_row, served)),
+        ),
     ])  # fmt: skip
 
 

@@ -15,6 +15,7 @@
 #include "schema/find_coordinator.h"
 #include "schema/list_offsets.h"
 #include "schema/offset_commit.h"
+#include "schema/policies.h"
 
 #define CLIENT_ID "flotilla-http"
 /* As a library's name, it keeps reads from counting as a use of a topic. */
@@ -119,17 +120,6 @@ static void note_error(void *arg, int16_t code)
     e->no_coordinator |= code == KAFKA_COORDINATOR_NOT_AVAILABLE;
 }
 
-/* Whether a second copy of the request is harmless if the first was applied. */
-static bool is_repeatable(int16_t key)
-{
-    return key == API_DESCRIBE_CONFIGS || key == API_LIST_OFFSETS ||
-           key == API_OFFSET_FETCH || key == API_OFFSET_COMMIT ||
-           key == API_LIST_GROUPS || key == API_DESCRIBE_GROUPS ||
-           key == API_CONSUMER_GROUP_DESCRIBE ||
-           key == API_DESCRIBE_SHARE_GROUP_OFFSETS ||
-           key == API_SHARE_GROUP_DESCRIBE || key == API_STREAMS_GROUP_DESCRIBE;
-}
-
 static void on_found(struct route_call *find, struct route_response *response)
 {
     (void)find;
@@ -170,9 +160,10 @@ static bool retry(struct local_request *r,
     /* Retry an unknown topic briefly, because it may just have been created
      * through another broker. */
     e.retriable |=
-        e.no_topic && is_repeatable(o->api_key) &&
+        e.no_topic && api_is_retried_in_rest(o->api_key) &&
         env_now_ms(r->call->pub.shard->env) - r->begun_ms < LIMIT_REST_STALE_MS;
-    if (!e.retriable || (e.unknown_outcome && !is_repeatable(o->api_key))) {
+    if (!e.retriable ||
+        (e.unknown_outcome && !api_is_retried_in_rest(o->api_key))) {
         return false;
     }
     if (e.no_coordinator) {
@@ -256,20 +247,12 @@ static bool sync_and_retry(struct local_request *r,
 }
 
 /* ---- requests and responses ---------------------------------------------- */
-static bool only_reads(int16_t key)
-{
-    const char *name = codec_api_find(key)->name;
-    return key == API_FETCH || key == API_METADATA || key == API_OFFSET_FETCH ||
-           key == API_EXPLAIN_GROUP || strstr(name, "describe") != NULL ||
-           strstr(name, "list_") == name;
-}
-
 /* Counts a large response against the shard's memory while the response waits
  * for a quota or a worker thread. Returns false if memory is short. */
 static bool admit_response(struct local_request *r, size_t size)
 {
     struct call *c = r->call;
-    if (size <= LIMIT_REST_INLINE || !only_reads(r->options.api_key) ||
+    if (size <= LIMIT_REST_INLINE || !api_only_reads(r->options.api_key) ||
         c->producing != NULL) {
         return true;
     }

@@ -261,9 +261,8 @@ bool rest_failed(struct rest_call *call, int16_t code, struct wire_str detail,
     const char *message =
         arena_printf(&call->arena, "Cannot %s: %.*s", text, detail.n, detail.p);
     if (error_is_denial(code) && call_of(call)->denied_api >= 0) {
-        message =
-            arena_printf(&call->arena, "%s This needs %s.", message,
-                         denial_text(call_of(call)->denied_api, code, text));
+        message = arena_printf(&call->arena, "%s This needs %s.", message,
+                               denial_text(call_of(call)->denied_api, code));
     }
     call_fail(call_of(call),
               (struct rest_error){rest_status_of(code), (enum kafka_error)code,

@@ -9,63 +9,14 @@
 #include "schema/create_acls.h"
 #include "schema/delete_acls.h"
 #include "schema/describe_acls.h"
+#include "schema/policies.h"
 
-/* The admin APIs that the console may call, each with the version that defines
- * its JSON fields. APIs that carry records, join groups or issue tokens are
- * excluded. console/scripts/apis.py reads this table. */
+/* The APIs that the console may call, each with the version that defines its
+ * JSON fields. */
+#define ROW(key, version) {key, version},
 static const struct admin_api {
     int16_t key, version;
-} admin_apis[] = {
-    {API_ALTER_CLIENT_QUOTAS, 1},
-    {API_ALTER_LINK, 0},
-    {API_ALTER_PARTITION_REASSIGNMENTS, 1},
-    {API_ALTER_SHARE_GROUP_OFFSETS, 0},
-    {API_ALTER_USER_SCRAM_CREDENTIALS, 0},
-    {API_API_VERSIONS, 3},
-    {API_CONSUMER_GROUP_DESCRIBE, 1},
-    {API_CREATE_ACLS, 3},
-    {API_CREATE_PARTITIONS, 3},
-    {API_CREATE_TOPICS, 7},
-    {API_DELETE_ACLS, 3},
-    {API_DELETE_GROUPS, 2},
-    {API_DELETE_RECORDS, 2},
-    {API_DELETE_TOPICS, 6},
-    {API_DESCRIBE_ACLS, 3},
-    {API_DESCRIBE_AUDIT, 0},
-    {API_DESCRIBE_BROKER, 0},
-    {API_DESCRIBE_BROKER_IMPACT, 0},
-    {API_DESCRIBE_CLIENT_QUOTAS, 1},
-    {API_DESCRIBE_CLUSTER, 2},
-    {API_DESCRIBE_CONFIGS, 4},
-    {API_DESCRIBE_GROUPS, 6},
-    {API_DESCRIBE_LINKS, 0},
-    {API_DESCRIBE_LOG_DIRS, 5},
-    {API_DESCRIBE_PRODUCERS, 0},
-    {API_DESCRIBE_QUORUM, 2},
-    {API_DESCRIBE_SHARE_GROUP_OFFSETS, 1},
-    {API_DESCRIBE_SHARE_STATE, 0},
-    {API_DESCRIBE_STATISTICS, 0},
-    {API_DESCRIBE_TIER, 0},
-    {API_DESCRIBE_TOPIC_USAGE, 0},
-    {API_DESCRIBE_TRANSACTIONS, 0},
-    {API_DESCRIBE_USER_SCRAM_CREDENTIALS, 0},
-    {API_DRAIN_BROKER, 0},
-    {API_EXPLAIN_GROUP, 0},
-    {API_INCREMENTAL_ALTER_CONFIGS, 1},
-    {API_INIT_PRODUCER_ID, 4},
-    {API_LIST_DELETED_TOPICS, 0},
-    {API_LIST_GROUP_LAGS, 0},
-    {API_LIST_GROUPS, 5},
-    {API_LIST_OFFSETS, 7},
-    {API_LIST_PARTITION_REASSIGNMENTS, 0},
-    {API_LIST_TRANSACTIONS, 2},
-    {API_METADATA, 12},
-    {API_OFFSET_COMMIT, 9},
-    {API_PREVIEW_CHANGES, 0},
-    {API_SHARE_GROUP_DESCRIBE, 1},
-    {API_STREAMS_GROUP_DESCRIBE, 0},
-    {API_UNDELETE_TOPIC, 0},
-};
+} admin_apis[] = {API_CONSOLE(ROW)};
 
 struct admin_call {
     const struct codec_api *api;

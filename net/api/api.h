@@ -7,118 +7,12 @@
 #include "broker/shard/shard_disks.h"
 #include "net/api/access.h"
 #include "net/wire/request.h"
+#include "schema/handlers.h"
 
-void api_produce(struct request *rq);
-void api_fetch(struct request *rq);
-void api_share_fetch(struct request *rq);
-void api_share_acknowledge(struct request *rq);
-void api_describe_share_state(struct request *rq);
-void api_redrive_share_group(struct request *rq);
-void api_list_offsets(struct request *rq);
-void api_metadata(struct request *rq);
-void api_api_versions(struct request *rq);
-void api_offset_for_leader_epoch(struct request *rq);
-void api_create_topics(struct request *rq);
-void api_delete_topics(struct request *rq);
-void api_list_deleted_topics(struct request *rq);
-void api_undelete_topic(struct request *rq);
-void api_purge_topic(struct request *rq);
-void api_alter_registry(struct request *rq);
-void api_create_partitions(struct request *rq);
-void api_describe_configs(struct request *rq);
-void api_alter_configs(struct request *rq);
-void api_incremental_alter_configs(struct request *rq);
-void api_describe_cluster(struct request *rq);
-void api_select_broker(struct request *rq);
-void api_find_coordinator(struct request *rq);
-void api_init_producer_id(struct request *rq);
-void api_join_group(struct request *rq);
-void api_sync_group(struct request *rq);
-void api_heartbeat(struct request *rq);
-void api_leave_group(struct request *rq);
-void api_offset_commit(struct request *rq);
-void api_offset_fetch(struct request *rq);
-void api_describe_groups(struct request *rq);
-void api_list_groups(struct request *rq);
-void api_list_group_lags(struct request *rq);
-void api_delete_groups(struct request *rq);
-void api_consumer_group_heartbeat(struct request *rq);
-void api_consumer_group_describe(struct request *rq);
-void api_share_group_heartbeat(struct request *rq);
-void api_share_group_describe(struct request *rq);
-void api_describe_share_group_offsets(struct request *rq);
-void api_alter_share_group_offsets(struct request *rq);
-void api_delete_share_group_offsets(struct request *rq);
-void api_streams_group_heartbeat(struct request *rq);
-void api_streams_group_describe(struct request *rq);
-void api_streams_group_topology_description_update(struct request *rq);
-void api_explain_group(struct request *rq);
-void api_alter_link(struct request *rq);
-void api_describe_links(struct request *rq);
-void api_describe_mirrors(struct request *rq);
-void api_describe_tier(struct request *rq);
-void api_adopt_tier(struct request *rq);
-void api_verify_tier(struct request *rq);
-void api_free_tier(struct request *rq);
-
-void api_delete_records(struct request *rq);
-void api_describe_producers(struct request *rq);
-void api_describe_statistics(struct request *rq);
-void api_describe_topic_usage(struct request *rq);
-void api_backup_catalog(struct request *rq);
-void api_hold_commits(struct request *rq);
-void api_backup_offsets(struct request *rq);
-void api_restore_topics(struct request *rq);
-void api_restore_records(struct request *rq);
-void api_restore_settings(struct request *rq);
-void api_rest_instance(struct request *rq);
-void api_describe_log_dirs(struct request *rq);
-void api_alter_replica_log_dirs(struct request *rq);
-void api_describe_topic_partitions(struct request *rq);
-void api_list_config_resources(struct request *rq);
-void api_describe_acls(struct request *rq);
-void api_create_acls(struct request *rq);
-void api_delete_acls(struct request *rq);
-void api_describe_quorum(struct request *rq);
-void api_describe_replicas(struct request *rq);
-void api_salvage_replicas(struct request *rq);
-void api_describe_broker(struct request *rq);
-void api_describe_broker_impact(struct request *rq);
-void api_drain_broker(struct request *rq);
-void api_replace_disk(struct request *rq);
-void api_balance_cluster(struct request *rq);
-void api_elect_leaders(struct request *rq);
-void api_alter_partition_reassignments(struct request *rq);
-void api_list_partition_reassignments(struct request *rq);
-void api_describe_client_quotas(struct request *rq);
-void api_alter_client_quotas(struct request *rq);
-void api_offset_delete(struct request *rq);
-void api_describe_user_scram_credentials(struct request *rq);
-void api_alter_user_scram_credentials(struct request *rq);
-void api_sasl_handshake(struct request *rq);
-void api_sasl_authenticate(struct request *rq);
-void api_unregister_broker(struct request *rq);
-void api_unregister_controller(struct request *rq);
-void api_add_raft_voter(struct request *rq);
-void api_remove_raft_voter(struct request *rq);
-void api_update_features(struct request *rq);
-void api_add_partitions_to_txn(struct request *rq);
-void api_add_offsets_to_txn(struct request *rq);
-void api_txn_offset_commit(struct request *rq);
-void api_end_txn(struct request *rq);
-void api_write_txn_markers(struct request *rq);
-void api_describe_transactions(struct request *rq);
-void api_list_transactions(struct request *rq);
-void api_create_delegation_token(struct request *rq);
-void api_renew_delegation_token(struct request *rq);
-void api_expire_delegation_token(struct request *rq);
-void api_describe_delegation_token(struct request *rq);
 /* The credential in what the metadata keeps of a token for one mechanism; NULL:
  * delegation.token.secret.key has been changed or removed since. */
 const char *api_token_credential(const struct request *rq, const char *id,
                                  const char *kept);
-void api_describe_audit(struct request *rq);
-void api_preview_changes(struct request *rq);
 
 /* A producer id that nobody has; `then` comes at once or later. */
 void api_producer_id(struct request *rq,

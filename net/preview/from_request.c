@@ -15,6 +15,7 @@
 #include "schema/delete_share_group_offsets.h"
 #include "schema/delete_topics.h"
 #include "schema/incremental_alter_configs.h"
+#include "schema/policies.h"
 #include "schema/purge_topic.h"
 #include "schema/replace_disk.h"
 #include "schema/restore_topics.h"
@@ -74,7 +75,7 @@ static void add_partition(struct builder *b, struct wire_str topic,
     buffer_append(&b->partitions, &p, sizeof p);
 }
 
-/* ---- one function for each API ------------------------------------------- */
+/* ---- from_NAME, for each API with an audited preview --------------------- */
 static bool begin_config_change(struct builder *b, int8_t type,
                                 struct wire_str name)
 {
@@ -91,7 +92,8 @@ static bool begin_config_change(struct builder *b, int8_t type,
 }
 
 /* Appending to a list has the risks of setting it to the new items. */
-static void of_incremental_configs(struct builder *b, const void *request)
+static void from_incremental_alter_configs(struct builder *b,
+                                           const void *request)
 {
     const struct incremental_alter_configs_request *in = request;
     b->validates = in->validate_only;
@@ -112,7 +114,7 @@ static void of_incremental_configs(struct builder *b, const void *request)
 }
 
 /* The request removes every setting that it does not name. */
-static void of_configs(struct builder *b, const void *request)
+static void from_alter_configs(struct builder *b, const void *request)
 {
     const struct alter_configs_request *in = request;
     struct wire_str keys[RISK_KEYS];
@@ -132,7 +134,7 @@ static void of_configs(struct builder *b, const void *request)
     }
 }
 
-static void of_partitions(struct builder *b, const void *request)
+static void from_create_partitions(struct builder *b, const void *request)
 {
     const struct create_partitions_request *in = request;
     b->validates = in->validate_only;
@@ -142,7 +144,8 @@ static void of_partitions(struct builder *b, const void *request)
     }
 }
 
-static void of_reassignments(struct builder *b, const void *request)
+static void from_alter_partition_reassignments(struct builder *b,
+                                               const void *request)
 {
     const struct alter_partition_reassignments_request *in = request;
     for (int i = 0; i < in->n_topics; i++) {
@@ -163,7 +166,7 @@ static void of_reassignments(struct builder *b, const void *request)
     }
 }
 
-static void of_records(struct builder *b, const void *request)
+static void from_delete_records(struct builder *b, const void *request)
 {
     const struct delete_records_request *in = request;
     for (int i = 0; i < in->n_topics; i++) {
@@ -183,7 +186,7 @@ static void of_records(struct builder *b, const void *request)
     }
 }
 
-static void of_topics(struct builder *b, const void *request)
+static void from_delete_topics(struct builder *b, const void *request)
 {
     const struct delete_topics_request *in = request;
     for (int i = 0; i < in->n_topics; i++) {
@@ -195,7 +198,7 @@ static void of_topics(struct builder *b, const void *request)
     }
 }
 
-static void of_purge(struct builder *b, const void *request)
+static void from_purge_topic(struct builder *b, const void *request)
 {
     const struct purge_topic_request *in = request;
     b->validates = in->validate_only;
@@ -203,7 +206,7 @@ static void of_purge(struct builder *b, const void *request)
         in->topic_id;
 }
 
-static void of_undelete(struct builder *b, const void *request)
+static void from_undelete_topic(struct builder *b, const void *request)
 {
     const struct undelete_topic_request *in = request;
     b->validates = in->validate_only;
@@ -212,7 +215,7 @@ static void of_undelete(struct builder *b, const void *request)
     b->last.new_name = in->new_name;
 }
 
-static void of_restore(struct builder *b, const void *request)
+static void from_restore_topics(struct builder *b, const void *request)
 {
     const struct restore_topics_request *in = request;
     for (int i = 0; in->action == RESTORE_ACTION_CREATE && i < in->n_topics;
@@ -223,7 +226,7 @@ static void of_restore(struct builder *b, const void *request)
     }
 }
 
-static void of_groups(struct builder *b, const void *request)
+static void from_delete_groups(struct builder *b, const void *request)
 {
     const struct delete_groups_request *in = request;
     for (int i = 0; i < in->n_groups_names; i++) {
@@ -231,7 +234,8 @@ static void of_groups(struct builder *b, const void *request)
     }
 }
 
-static void of_share_reset(struct builder *b, const void *request)
+static void from_alter_share_group_offsets(struct builder *b,
+                                           const void *request)
 {
     const struct alter_share_group_offsets_request *in = request;
     for (int i = 0; i < in->n_topics; i++) {
@@ -247,7 +251,8 @@ static void of_share_reset(struct builder *b, const void *request)
     }
 }
 
-static void of_share_deletion(struct builder *b, const void *request)
+static void from_delete_share_group_offsets(struct builder *b,
+                                            const void *request)
 {
     const struct delete_share_group_offsets_request *in = request;
     for (int i = 0; i < in->n_topics; i++) {
@@ -258,7 +263,7 @@ static void of_share_deletion(struct builder *b, const void *request)
     }
 }
 
-static void of_acls(struct builder *b, const void *request)
+static void from_delete_acls(struct builder *b, const void *request)
 {
     const struct delete_acls_request *in = request;
     for (int i = 0; i < in->n_filters; i++) {
@@ -276,7 +281,7 @@ static void of_acls(struct builder *b, const void *request)
     }
 }
 
-static void of_new_acls(struct builder *b, const void *request)
+static void from_create_acls(struct builder *b, const void *request)
 {
     const struct create_acls_request *in = request;
     for (int i = 0; i < in->n_creations; i++) {
@@ -295,7 +300,7 @@ static void of_new_acls(struct builder *b, const void *request)
 }
 
 /* Unless it accepts a loss, the request is rejected if there would be one. */
-static void of_disk(struct builder *b, const void *request)
+static void from_replace_disk(struct builder *b, const void *request)
 {
     const struct replace_disk_request *in = request;
     b->validates = in->validate_only;
@@ -306,7 +311,7 @@ static void of_disk(struct builder *b, const void *request)
     }
 }
 
-static void of_adoption(struct builder *b, const void *request)
+static void from_adopt_tier(struct builder *b, const void *request)
 {
     const struct adopt_tier_request *in = request;
     b->validates = in->validate_only;
@@ -317,27 +322,11 @@ static void of_adoption(struct builder *b, const void *request)
         in->generation);
 }
 
+#define ROW(key, name) {key, from_##name},
 static const struct translation {
     int16_t api;
     void (*translate)(struct builder *b, const void *request);
-} translations[] = {
-    {API_ADOPT_TIER, of_adoption},
-    {API_ALTER_CONFIGS, of_configs},
-    {API_ALTER_PARTITION_REASSIGNMENTS, of_reassignments},
-    {API_ALTER_SHARE_GROUP_OFFSETS, of_share_reset},
-    {API_CREATE_ACLS, of_new_acls},
-    {API_CREATE_PARTITIONS, of_partitions},
-    {API_DELETE_ACLS, of_acls},
-    {API_DELETE_GROUPS, of_groups},
-    {API_DELETE_RECORDS, of_records},
-    {API_DELETE_SHARE_GROUP_OFFSETS, of_share_deletion},
-    {API_DELETE_TOPICS, of_topics},
-    {API_INCREMENTAL_ALTER_CONFIGS, of_incremental_configs},
-    {API_PURGE_TOPIC, of_purge},
-    {API_REPLACE_DISK, of_disk},
-    {API_RESTORE_TOPICS, of_restore},
-    {API_UNDELETE_TOPIC, of_undelete},
-};
+} translations[] = {API_AUDITED(ROW)};
 
 static const struct translation *translation_of(int16_t api)
 {

@@ -1,31 +1,14 @@
-/* The operations that a preview knows. Constant. */
+/* The operations that a preview knows: the `preview` lines in net/schema.
+ * Constant. */
 #ifndef NET_PREVIEW_OPERATIONS_H
 #define NET_PREVIEW_OPERATIONS_H
 
 #include "metadata/security/acl.h"
+#include "schema/previews.h"
 
-enum preview_operation {
-    PREVIEW_ALTER_TOPIC_CONFIG,
-    PREVIEW_ALTER_GROUP_CONFIG,
-    PREVIEW_ALTER_BROKER_CONFIG,
-    PREVIEW_ADD_PARTITIONS,
-    PREVIEW_SET_REPLICATION_FACTOR,
-    PREVIEW_TRIM_TOPIC,
-    PREVIEW_DELETE_TOPIC,
-    PREVIEW_UNDELETE_TOPIC,
-    PREVIEW_RESTORE_TOPIC,
-    PREVIEW_DELETE_GROUP,
-    PREVIEW_RESET_OFFSETS,
-    PREVIEW_DELETE_OFFSETS,
-    PREVIEW_REDRIVE,
-    PREVIEW_ADD_ACL,
-    PREVIEW_REMOVE_ACL,
-    PREVIEW_DELETE_USER,
-    PREVIEW_DELETE_SCHEMA,
-    PREVIEW_DRAIN_BROKER,
-    PREVIEW_REPLACE_DISK,
-    PREVIEW_UNKNOWN
-};
+#define PREVIEW_CONSTANT(constant, ...) constant,
+enum preview_operation { PREVIEW_OPERATIONS(PREVIEW_CONSTANT) PREVIEW_UNKNOWN };
+#undef PREVIEW_CONSTANT
 
 struct preview_operation_info {
     const char *name; /* on the wire */

@@ -10,7 +10,7 @@
 #include "net/quota/throttle.h"
 #include "net/route/forwarded.h"
 #include "net/wire/connection.h"
-#include "schema/apis.h"
+#include "schema/policies.h"
 
 /* An isolated broker does not close connections younger than this, so that
  * clients do not reconnect in a loop while most of the cluster is down. */
@@ -132,22 +132,10 @@ enum kafka_error router_select(struct request *rq, node_id broker)
 }
 
 /* ---- requests ------------------------------------------------------------ */
-/* Whether the API depends on the connection's own state, such as how it
- * authenticated or its share session. Also, only the ShareFetch handler can
- * count a ShareFetch toward the quota. */
-static bool is_about_connection(int16_t api_key)
-{
-    return api_key == API_SASL_HANDSHAKE || api_key == API_SASL_AUTHENTICATE ||
-           api_key == API_SELECT_BROKER || api_key == API_SHARE_FETCH ||
-           api_key == API_SHARE_ACKNOWLEDGE ||
-           (api_key >= API_CREATE_DELEGATION_TOKEN &&
-            api_key <= API_DESCRIBE_DELEGATION_TOKEN);
-}
-
 static node_id target_of(const struct request *rq)
 {
     const struct route_client *client = rq->client->route;
-    if (is_about_connection(rq->api_key)) {
+    if (api_uses_connection(rq->api_key)) {
         return -1;
     }
     return rq->target < 0 && client != NULL ? client->selected : rq->target;

@@ -1,5 +1,5 @@
-/* Which broker owns the requests of each API. An API without a rule is served
- * by the broker that received it. Constant. */
+/* Which broker owns the requests of each API, from `route` in its schema. An
+ * API without a rule is served by the broker that received it. Constant. */
 #ifndef NET_ROUTE_RULES_H
 #define NET_ROUTE_RULES_H
 

@@ -158,6 +158,9 @@ def parse_lines(unit, lines):
                 unit.offer = -1, parse_range(words[1])[1]
             elif words[0] == "now":
                 unit.now = words[1] == "yes"
+            elif words[0] in ("permission", "retry", "route", "console",
+                              "preview"):
+                pass  # declarations.py reads these
             elif words[0] in ("request", "response"):
                 message = None
                 header["name"] = f"{unit.api[1]}_{words[0]}"

@@ -1,15 +1,20 @@
-"""docs/reference/operations.md lists every API, command and route that changes something."""
+"""docs/reference/operations.md lists every API, command and route that changes something,
+and the declarations in net/schema agree with it and with the handlers."""
 
 import re
 
+import access_table
+import declarations
 from manual import REPOSITORY
 
 PAGE = REPOSITORY / "docs/reference/operations.md"
+APIS = {api.name.title().replace("_", ""): api for api in declarations.load()}
 
 # What changes nothing in a cluster. Everything else belongs in the table.
+# These APIs are not declared as `retry read`, so that a command does not send them again.
 READING_APIS = """
-    ApiVersions BackupOffsets ExplainGroup Fetch FindCoordinator Metadata OffsetFetch
-    OffsetForLeaderEpoch PreviewChanges SaslAuthenticate SaslHandshake SelectBroker VerifyTier
+    BackupOffsets OffsetForLeaderEpoch PreviewChanges SaslAuthenticate SaslHandshake SelectBroker
+    VerifyTier
 """
 READING_WORDS = "audit check clients describe explain get health list moves show status test verify"
 LOCAL_COMMANDS = "chaos completion debug dev export generate log man profile server top"
@@ -33,7 +38,7 @@ def rows():
     for line in PAGE.read_text().split("## Previews")[0].splitlines():
         cells = [cell.strip() for cell in line.split("|")[1:-1]]
         if cells and cells[0] not in ("Operation", "---"):
-            names = "operation permission risk preview commands apis routes"
+            names = "operation risk preview commands apis routes"
             found.append(dict(zip(names.split(), cells, strict=True)))
     return found
 
@@ -46,18 +51,39 @@ def source(path):
     return (REPOSITORY / path).read_text()
 
 
-def api_names(text):
-    return {name.title().replace("_", "") for name in re.findall(r"\{API_(\w+),", text)}
-
-
-def test_every_row_has_a_permission_and_a_risk():
+def test_every_row_has_a_risk():
     assert len(rows()) > 30
-    assert [row for row in rows() if not (row["permission"] and row["risk"])] == []
+    assert [row for row in rows() if not row["risk"]] == []
 
 
 def test_every_changing_api_is_listed():
-    served = api_names(source("net/api/dispatch.c")) - set(READING_APIS.split())
-    assert {api for api in served if not re.search("Describe|^List", api)} == listed("apis")
+    changing = {name for name, api in APIS.items() if api.retry != "read"}
+    assert changing - set(READING_APIS.split()) == listed("apis")
+
+
+def test_declared_permissions_are_the_ones_that_handlers_check():
+    """The part acl-table compares the brokers with these recorded responses."""
+    cases = access_table.load(access_table.EXPECTED)["cases"]
+    own = access_table.load(access_table.DIFFERENCES).items()
+    cases |= {case: difference["answers"] for case, difference in own if "answers" in difference}
+    matters = set()
+    for case, answers in cases.items():
+        got = access_table.by_user(answers)
+        matters |= {(case.split()[0], user) for user in got if got[user] != got["everything"]}
+    kinds = {"topic": "t", "group": "g", "cluster": "c", "transactional-id": "x"}
+    declared = {
+        (api.name, f"not_{kinds[p.resources[0]]}_{operation.replace('-', '_')}")
+        for api in APIS.values()
+        for p in api.permissions
+        for operation in p.operations
+        if len(p.resources) == 1 and not p.note
+    }
+    # Their cases do not show these denials.
+    assert declared - matters == {
+        ("add_partitions_to_txn", "not_t_write"),
+        ("add_partitions_to_txn", "not_x_write"),
+        ("share_group_describe", "not_t_describe"),
+    }
 
 
 def test_every_changing_command_is_listed():
@@ -92,21 +118,24 @@ def test_every_changing_route_is_listed():
     assert set(changing_routes()) - READING_ROUTES - COMBINING == listed("routes")
 
 
-def test_the_previews_and_their_permissions_are_the_brokers():
-    table = source("net/preview/operations.c")
-    operations = re.findall(r'\{"([a-z-]+)",\s+(\w+),\s+(\w+),', table)
-    assert {name for name, _, _ in operations} == listed("preview")
-    for name, resource, permission in operations:
-        needed = f"`{permission[4:].lower().replace('_', '-')}` on the {resource[4:].lower()}"
-        for row in rows():
-            assert row["preview"] != f"`{name}`" or resource == "0" or needed in row["permission"]
+def test_the_previews_are_those_of_the_apis():
+    declared = {(name, preview.name) for name, api in APIS.items() for preview in api.previews}
+    assert {preview for _, preview in declared} == listed("preview")
+    documented = {
+        (api, row["preview"].strip("`"))
+        for row in rows()
+        for api in (row["apis"] or "PreviewChanges").split(", ")
+        if row["preview"]
+    }
+    # These APIs only assist the one in their row that has the preview.
+    assisting = {"AlterReplicaLogDirs", "RestoreRecords", "RestoreSettings"}
+    assert {pair for pair in documented if pair[0] not in assisting} == declared
 
 
 def test_the_audit_log_covers_the_apis_of_previewed_risks():
     """The others carry no risk, or too little of the change to find one."""
     exempt = {
-        *("OffsetCommit", "OffsetDelete", "AlterReplicaLogDirs", "DrainBroker"),
-        *("RedriveShareGroup", "RestoreRecords", "RestoreSettings", "AlterUserScramCredentials"),
+        *("OffsetCommit", "OffsetDelete", "DrainBroker", "RedriveShareGroup"),
+        *("AlterUserScramCredentials", "PreviewChanges"),
     }
-    previewed = {api for row in rows() if row["preview"] for api in row["apis"].split(", ") if api}
-    assert previewed - exempt == api_names(source("net/preview/from_request.c"))
+    assert {name for name, api in APIS.items() if api.previews and not api.audited} == exempt

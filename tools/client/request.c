@@ -373,7 +373,6 @@ bool admin_broker_predates(const struct cli *cli, enum level level)
 struct wire_str admin_denial(int16_t api, int16_t code, struct wire_str message)
 {
     static char text[1024];
-    char needed[DENIAL_TEXT_SIZE];
     if (message.n <= 0) {
         message = WIRE_STR("permission denied");
     }
@@ -383,7 +382,7 @@ struct wire_str admin_denial(int16_t api, int16_t code, struct wire_str message)
     snprintf(text, sizeof text,
              "%.*s. This needs %s; grant it with `flotilla acl allow`",
              MIN(message.n - (message.p[message.n - 1] == '.'), 800), message.p,
-             denial_text(api, code, needed));
+             denial_text(api, code));
     return wire_str_of(text);
 }
 

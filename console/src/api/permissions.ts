@@ -1,6 +1,6 @@
 // The permissions that requests need, and the words for a missing one.
 
-import type { Apis } from "../../generated/apis";
+import { type Apis, NEEDED } from "../../generated/apis";
 
 export const OPERATIONS = {
   All: 2,
@@ -45,35 +45,6 @@ export function missing({ operations, resource, name, orCluster }: Need): string
   return `Your user needs the ${what} on the ${resource}${name ? ` “${name}”` : ""}${orCluster ? " or on the cluster" : ""}`;
 }
 
-/** The other APIs need Describe. The error code says on which type of resource. */
-const NEEDED: Partial<Record<keyof Apis, Operation[]>> = {
-  alter_client_quotas: ["AlterConfigs"],
-  alter_link: ["Alter", "AlterConfigs"],
-  alter_partition_reassignments: ["Alter"],
-  alter_share_group_offsets: ["Read"],
-  alter_user_scram_credentials: ["Alter"],
-  create_acls: ["Alter"],
-  create_partitions: ["Alter"],
-  create_topics: ["Create"],
-  delete_acls: ["Alter"],
-  delete_groups: ["Delete"],
-  delete_records: ["Delete"],
-  delete_topics: ["Delete"],
-  describe_audit: ["Describe", "DescribeConfigs"],
-  describe_broker_impact: ["DescribeConfigs"],
-  describe_client_quotas: ["DescribeConfigs"],
-  describe_configs: ["DescribeConfigs"],
-  describe_links: ["Describe", "DescribeConfigs"],
-  describe_producers: ["Read"],
-  describe_statistics: ["Describe", "DescribeConfigs"],
-  describe_topic_usage: ["Describe", "DescribeConfigs"],
-  drain_broker: ["AlterConfigs"],
-  incremental_alter_configs: ["AlterConfigs"],
-  init_producer_id: ["Write"],
-  offset_commit: ["Read"],
-  undelete_topic: ["Read", "Create"],
-};
-
 const DENIED: Record<string, Resource> = {
   CLUSTER_AUTHORIZATION_FAILED: "cluster",
   TOPIC_AUTHORIZATION_FAILED: "topic",
@@ -87,16 +58,15 @@ export function explainDenials(api: keyof Apis, value: unknown, outerTopic?: str
   const part = value as Record<string, string | undefined>;
   const topic = part.name ?? part.topic_name ?? part.resource_name ?? outerTopic;
   const denied = DENIED[part.error ?? ""];
-  // Permissions on the topic suffice there, although the error names the cluster.
-  const resource = denied && api === "describe_topic_usage" ? "topic" : denied;
-  if (resource) {
+  if (denied) {
+    const [resource, ...operations] = NEEDED[api][denied];
     const names = {
       topic,
       group: part.group_id ?? part.resource_name,
       "transactional id": part.transactional_id,
       cluster: undefined,
     };
-    part.error_message = missing(on(resource, names[resource], ...(NEEDED[api] ?? ["Describe"])));
+    part.error_message = missing(on(resource, names[resource], ...operations));
   }
   for (const inner of Object.values(part)) explainDenials(api, inner, topic);
 }

@@ -1,21 +1,19 @@
 """Well-formed requests with odd contents, in every version of every routed API."""
 
 import random
-import re
 import signal
 import uuid
-from pathlib import Path
 
+import declarations
 import pytest
 from gateway_cluster import GatewayCluster
 from gateway_wire import Client, create
-from harness import ROOT, comes_to
+from harness import comes_to
 from messages import NUMBERS, inside
 from suite_wire import batch
 from wire_client import APIS
 
-RULES = Path(ROOT, "net/route/rules.c").read_text()
-ROUTED = sorted({name.lower() for name in re.findall(r"\{API_(\w+),", RULES)})
+ROUTED = sorted(a.name for a in declarations.load() if a.routes[0].owner in declarations.ROUTED)
 # An API that is not advertised has -1 here, and only version 0.
 VERSIONS = [
     (api, max(v, 0)) for api in ROUTED for v in range(APIS[api].offer[0], APIS[api].offer[1] + 1)
