@@ -541,17 +541,6 @@ rd_kafka_topic_t *client_reach_topic(const struct cli *cli, rd_kafka_t *rk,
     return topic;
 }
 
-const struct rd_kafka_metadata_topic *client_find_topic(
-    const struct rd_kafka_metadata *metadata, const char *name)
-{
-    for (int i = 0; i < metadata->topic_cnt; i++) {
-        if (strcmp(metadata->topics[i].topic, name) == 0) {
-            return &metadata->topics[i];
-        }
-    }
-    return NULL;
-}
-
 /* What Metadata says of it, without making it; none where nobody answers. */
 static int16_t topic_error(const struct cli *cli, const char *name,
                            int timeout_ms)

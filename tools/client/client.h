@@ -62,9 +62,6 @@ bool client_reach(const struct cli *cli, rd_kafka_t *rk, int *status);
  * and says that. The caller destroys it; NULL: as false above. */
 rd_kafka_topic_t *client_reach_topic(const struct cli *cli, rd_kafka_t *rk,
                                      const char *name, int *status);
-/* NULL: there is no such topic (nothing printed). */
-const struct rd_kafka_metadata_topic *client_find_topic(
-    const struct rd_kafka_metadata *metadata, const char *name);
 /* Brokers tell nothing of topics that one may not describe. Whether there are
  * such, judged by the cluster's own; false, too, when nobody says in time. */
 bool client_sees_some_topics(const struct cli *cli, int timeout_ms);

@@ -6,75 +6,44 @@
 #include "tools/client/request.h"
 
 struct snapshot {
-    struct rd_kafka_metadata view; /* must be the first member */
-    struct metadata_response response;
+    struct metadata_response response; /* must be the first member */
     struct arena arena;
 };
 
-static int by_id(const void *a, const void *b)
+static int by_index(const void *a, const void *b)
 {
-    const struct rd_kafka_metadata_partition *x = a, *y = b;
-    return (x->id > y->id) - (x->id < y->id);
+    const struct metadata_response_partition *x = a, *y = b;
+    return (x->partition_index > y->partition_index) -
+           (x->partition_index < y->partition_index);
 }
 
-static void convert_topic(struct arena *a,
-                          const struct metadata_response_topic *in,
-                          struct rd_kafka_metadata_topic *out)
-{
-    size_t n = (size_t)in->n_partitions;
-    out->topic = client_text(a, in->name);
-    out->err = in->error_code;
-    out->partition_cnt = in->n_partitions;
-    out->partitions = arena_array(a, n, sizeof *out->partitions);
-    for (size_t i = 0; i < n; i++) {
-        const struct metadata_response_partition *p = &in->partitions[i];
-        out->partitions[i] = (struct rd_kafka_metadata_partition){
-            .id = p->partition_index,
-            .err = p->error_code,
-            .leader = p->leader_id,
-            .replica_cnt = p->n_replica_nodes,
-            .replicas = p->replica_nodes,
-            .isr_cnt = p->n_isr_nodes,
-            .isrs = p->isr_nodes};
-    }
-    qsort(out->partitions, n, sizeof *out->partitions, by_id);
-}
-
-const struct rd_kafka_metadata *client_try_metadata(const struct cli *cli,
+const struct metadata_response *client_try_metadata(const struct cli *cli,
                                                     int timeout_ms)
 {
     const struct client_request call = {.cli = cli,
                                         .timeout_ms = timeout_ms,
-
                                         .or_older = true,
                                         .patient = true};
     struct snapshot *s = mem_zalloc(sizeof *s);
-    const struct metadata_response *in = &s->response;
-    struct rd_kafka_metadata *m = &s->view;
     if (client_brokers(call, true, &s->arena, &s->response) == NULL) {
         mem_free(s);
         return NULL;
     }
-    m->broker_cnt = in->n_brokers;
-    m->brokers =
-        arena_array(&s->arena, (size_t)in->n_brokers, sizeof *m->brokers);
-    for (int i = 0; i < in->n_brokers; i++) {
-        m->brokers[i].id = in->brokers[i].node_id;
-        m->brokers[i].host = client_text(&s->arena, in->brokers[i].host);
-        m->brokers[i].port = in->brokers[i].port;
+    for (int i = 0; i < s->response.n_topics; i++) {
+        struct metadata_response_topic *t = &s->response.topics[i];
+        t->name = wire_str_of(client_text(&s->arena, t->name));
+        if (t->n_partitions > 0) {
+            qsort(t->partitions, (size_t)t->n_partitions, sizeof *t->partitions,
+                  by_index);
+        }
     }
-    m->topic_cnt = in->n_topics;
-    m->topics = arena_array(&s->arena, (size_t)in->n_topics, sizeof *m->topics);
-    for (int i = 0; i < in->n_topics; i++) {
-        convert_topic(&s->arena, &in->topics[i], &m->topics[i]);
-    }
-    return m;
+    return &s->response;
 }
 
-const struct rd_kafka_metadata *client_metadata(const struct cli *cli,
+const struct metadata_response *client_metadata(const struct cli *cli,
                                                 int *status)
 {
-    const struct rd_kafka_metadata *m = NULL;
+    const struct metadata_response *m = NULL;
     if (client_meet(cli, status)) {
         m = client_try_metadata(cli, 0);
         *status = m != NULL ? EXIT_DONE
@@ -84,7 +53,7 @@ const struct rd_kafka_metadata *client_metadata(const struct cli *cli,
     return m;
 }
 
-void client_metadata_free(const struct rd_kafka_metadata *m)
+void client_metadata_free(const struct metadata_response *m)
 {
     struct snapshot *s = (struct snapshot *)(uintptr_t)m;
     if (s != NULL) {
@@ -93,10 +62,16 @@ void client_metadata_free(const struct rd_kafka_metadata *m)
     }
 }
 
-const struct metadata_response *client_metadata_response(
-    const struct rd_kafka_metadata *m)
+const struct metadata_response_topic *client_find_topic(
+    const struct metadata_response *m, const char *name)
 {
-    return &((const struct snapshot *)m)->response;
+    struct wire_str wanted = wire_str_of(name);
+    for (int i = 0; i < m->n_topics; i++) {
+        if (wire_str_equal(m->topics[i].name, wanted)) {
+            return &m->topics[i];
+        }
+    }
+    return NULL;
 }
 
 const struct metadata_response *client_brokers(struct client_request to,

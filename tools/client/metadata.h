@@ -1,5 +1,4 @@
-/* Reads the cluster's brokers, topics and partitions. The result uses
- * librdkafka's structs, as the commands that read and write records do. */
+/* Reads the cluster's brokers, topics and partitions. */
 #ifndef TOOLS_CLIENT_METADATA_H
 #define TOOLS_CLIENT_METADATA_H
 
@@ -7,18 +6,20 @@
 #include "schema/metadata.h"
 #include "tools/client/request.h"
 
-/* On failure, prints an error, sets *status and returns NULL. */
-const struct rd_kafka_metadata *client_metadata(const struct cli *cli,
+/* The Metadata response for all topics. Partitions are sorted by index, and
+ * each topic's `name.p` is also a C string. On failure, prints an error, sets
+ * *status and returns NULL. */
+const struct metadata_response *client_metadata(const struct cli *cli,
                                                 int *status);
 /* As client_metadata, but prints no error. A `timeout_ms` of 0 means the rest
  * of --wait. */
-const struct rd_kafka_metadata *client_try_metadata(const struct cli *cli,
+const struct metadata_response *client_try_metadata(const struct cli *cli,
                                                     int timeout_ms);
 /* Accepts NULL. */
-void client_metadata_free(const struct rd_kafka_metadata *m);
-/* The Metadata response from which this result was built. */
-const struct metadata_response *client_metadata_response(
-    const struct rd_kafka_metadata *m);
+void client_metadata_free(const struct metadata_response *m);
+/* NULL if `m` has no such topic. */
+const struct metadata_response_topic *client_find_topic(
+    const struct metadata_response *m, const char *name);
 
 /* The functions below set the API and version in `to`, and return NULL on
  * failure. They use `arena` as client_request does. */

@@ -7,6 +7,8 @@
 
 /* Kafka's resource types. */
 enum { RESOURCE_TOPIC = 2, RESOURCE_BROKER = 4, RESOURCE_GROUP = 32 };
+/* The config_source of a key that is set on the topic itself. */
+enum { CONFIG_SOURCE_TOPIC = 1 };
 
 /* Reads many topics with one request. `key` selects one key, or is NULL for all
  * keys. Errors and memory are as in admin_call. */

@@ -325,7 +325,7 @@ static void add_mirrors(json_t *mirrors,
 }
 
 json_t *links_of_topics(const struct cli *cli,
-                        const struct rd_kafka_metadata_topic *topics, int n)
+                        const struct metadata_response_topic *topics, int n)
 {
     struct describe_links_request request;
     struct describe_links_response response;
@@ -337,7 +337,7 @@ json_t *links_of_topics(const struct cli *cli,
     request.topics = mem_alloc((size_t)n * sizeof *request.topics);
     request.n_topics = n;
     for (int i = 0; i < n; i++) {
-        request.topics[i] = wire_str_of(topics[i].topic);
+        request.topics[i] = topics[i].name;
     }
     if (try_request(cli, API_DESCRIBE_LINKS, &request, &response)) {
         for (int i = 0; i < response.n_links; i++) {

@@ -5,8 +5,8 @@
 #define TOOLS_QUERY_LINKS_H
 
 #include <jansson.h>
-#include <librdkafka/rdkafka.h>
 
+#include "schema/metadata.h"
 #include "tools/cli/cli.h"
 
 /* On failure, these functions print an error, set *status and return NULL. */
@@ -25,6 +25,6 @@ bool links_topic_is_writable(const json_t *topic);
  * "read_only"}. The result is empty if the broker reports no links. Prints
  * nothing. */
 json_t *links_of_topics(const struct cli *cli,
-                        const struct rd_kafka_metadata_topic *topics, int n);
+                        const struct metadata_response_topic *topics, int n);
 
 #endif

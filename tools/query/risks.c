@@ -265,18 +265,17 @@ void risks_add_acl(struct risk_preview *p, enum preview_operation operation,
 
 void risks_limit(struct risk_preview *p,
                  struct preview_changes_request_change *change,
-                 const rd_kafka_topic_partition_list_t *list)
+                 const struct offset_list *list)
 {
-    change->n_partitions = list->cnt;
+    change->n_partitions = list->n;
     change->partitions =
-        arena_array(&p->arena, (size_t)list->cnt, sizeof *change->partitions);
-    for (int i = 0; i < list->cnt; i++) {
-        const rd_kafka_topic_partition_t *one = &list->elems[i];
+        arena_array(&p->arena, (size_t)list->n, sizeof *change->partitions);
+    for (int i = 0; i < list->n; i++) {
+        const struct partition_offset *one = &list->items[i];
         change->partitions[i] = (struct preview_changes_request_partition){
             .topic = wire_str_of(arena_strdup(&p->arena, one->topic)),
             .partition_index = one->partition,
-            .offset =
-                one->err == RD_KAFKA_RESP_ERR_NO_ERROR ? one->offset : -1};
+            .offset = one->error == KAFKA_NONE ? one->offset : -1};
     }
 }
 

@@ -3,12 +3,11 @@
 #ifndef TOOLS_QUERY_RISKS_H
 #define TOOLS_QUERY_RISKS_H
 
-#include <librdkafka/rdkafka.h>
-
 #include "base/buffer.h"
 #include "metadata/risk/risk.h"
 #include "net/preview/operations.h"
 #include "schema/preview_changes.h"
+#include "tools/cli/offset_list.h"
 #include "tools/cli/output.h"
 
 /* A zeroed struct has no changes. */
@@ -29,7 +28,7 @@ void risks_add_acl(struct risk_preview *p, enum preview_operation operation,
  * offsets of a partition that has an error. */
 void risks_limit(struct risk_preview *p,
                  struct preview_changes_request_change *change,
-                 const rd_kafka_topic_partition_list_t *list);
+                 const struct offset_list *list);
 /* Gets the risks. It takes at most half of what is left of --wait, and never
  * fails a command: it prints a warning of what could not be checked. It also
  * prints the clients that the changes would break. */

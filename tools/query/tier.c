@@ -20,7 +20,7 @@ static void add_broker(struct tier_overview *o, int32_t node,
 }
 
 void tier_overview_query(const struct cli *cli,
-                         const struct rd_kafka_metadata *cluster,
+                         const struct metadata_response *cluster,
                          int timeout_ms, struct tier_overview *out)
 {
     char address[ADDRESS_TEXT_SIZE];
@@ -30,19 +30,19 @@ void tier_overview_query(const struct cli *cli,
                                         .timeout_ms = timeout_ms,
                                         .api = API_DESCRIBE_TIER};
     *out = (struct tier_overview){.warnings = json_array()};
-    out->brokers = arena_array(&out->arena, (size_t)cluster->broker_cnt,
+    out->brokers = arena_array(&out->arena, (size_t)cluster->n_brokers,
                                sizeof *out->brokers);
-    for (int i = 0; i < cluster->broker_cnt; i++) {
-        const struct rd_kafka_metadata_broker *b = &cluster->brokers[i];
+    for (int i = 0; i < cluster->n_brokers; i++) {
+        const struct metadata_response_broker *b = &cluster->brokers[i];
         struct describe_tier_response *response =
             arena_zalloc(&out->arena, sizeof *response);
-        address_write(b->host, b->port, address);
+        address_write_wire(b->host, b->port, address);
         if (!client_request(&call, &request, &out->arena, response)) {
             out->error = client_error();
         } else if (response->error_code != KAFKA_NONE) {
             out->error = response->error_code;
         } else {
-            add_broker(out, b->id, response);
+            add_broker(out, b->node_id, response);
         }
     }
 }

@@ -3,6 +3,7 @@
 #define TOOLS_QUERY_TIER_H
 
 #include "schema/describe_tier.h"
+#include "schema/metadata.h"
 #include "tools/client/request.h"
 
 struct tier_overview {
@@ -18,7 +19,7 @@ struct tier_overview {
 };
 
 void tier_overview_query(const struct cli *cli,
-                         const struct rd_kafka_metadata *cluster,
+                         const struct metadata_response *cluster,
                          int timeout_ms, struct tier_overview *out);
 void tier_overview_free(struct tier_overview *overview);
 

@@ -137,8 +137,8 @@ bool topic_match_has_pattern(const struct topic_match *match)
 }
 
 static int add_topic(const struct cli *cli,
-                     const struct rd_kafka_metadata_topic *t,
-                     rd_kafka_topic_partition_list_t *list)
+                     const struct metadata_response_topic *t,
+                     struct offset_list *list)
 {
     int64_t missing = where_add_partitions(cli, t, list);
     return missing < 0
@@ -146,7 +146,7 @@ static int add_topic(const struct cli *cli,
                : cli_fail(cli, EXIT_NOT_FOUND,
                           "Topic %s has no partition %lld: its partitions are "
                           "0 to %d.",
-                          t->topic, (long long)missing, t->partition_cnt - 1);
+                          t->name.p, (long long)missing, t->n_partitions - 1);
 }
 
 static int not_found(const struct cli *cli, const struct one *o)
@@ -159,15 +159,15 @@ static int not_found(const struct cli *cli, const struct one *o)
 }
 
 int topic_match_find(const struct cli *cli, const struct topic_match *match,
-                     const struct rd_kafka_metadata *m,
-                     rd_kafka_topic_partition_list_t *list)
+                     const struct metadata_response *m,
+                     struct offset_list *list)
 {
-    bool *taken = mem_zalloc((size_t)m->topic_cnt + 1);
+    bool *taken = mem_zalloc((size_t)m->n_topics + 1);
     int status = EXIT_DONE;
     for (int i = 0; i < match->n && status == EXIT_DONE; i++) {
         bool any = false;
-        for (int t = 0; t < m->topic_cnt && status == EXIT_DONE; t++) {
-            if (!matches(&match->all[i], m->topics[t].topic)) {
+        for (int t = 0; t < m->n_topics && status == EXIT_DONE; t++) {
+            if (!matches(&match->all[i], m->topics[t].name.p)) {
                 continue;
             }
             any = true;
@@ -179,6 +179,6 @@ int topic_match_find(const struct cli *cli, const struct topic_match *match,
         }
     }
     mem_free(taken);
-    rd_kafka_topic_partition_list_sort(list, NULL, NULL);
+    offset_list_sort(list);
     return status;
 }

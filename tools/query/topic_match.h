@@ -3,9 +3,9 @@
 #ifndef TOOLS_QUERY_TOPIC_MATCH_H
 #define TOOLS_QUERY_TOPIC_MATCH_H
 
-#include <librdkafka/rdkafka.h>
-
+#include "schema/metadata.h"
 #include "tools/cli/cli.h"
+#include "tools/cli/offset_list.h"
 
 struct topic_match;
 
@@ -21,8 +21,8 @@ void topic_match_free(struct topic_match *match);
  * --partition. Patterns skip internal topics unless they begin with __. Returns
  * an exit status, and prints an error if a name or pattern matches no topic. */
 int topic_match_find(const struct cli *cli, const struct topic_match *match,
-                     const struct rd_kafka_metadata *m,
-                     rd_kafka_topic_partition_list_t *list);
+                     const struct metadata_response *m,
+                     struct offset_list *list);
 bool topic_match_means(const struct topic_match *match, const char *topic);
 bool topic_match_has_pattern(const struct topic_match *match);
 

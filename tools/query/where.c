@@ -106,22 +106,6 @@ struct where where_option(const struct cli *cli, const char *option,
                             : (struct where){.kind = WHERE_AT, .n = n};
 }
 
-int64_t where_logical(struct where where)
-{
-    switch (where.kind) {
-        case WHERE_END:
-            return RD_KAFKA_OFFSET_END;
-        case WHERE_AT:
-            return where.n;
-        case WHERE_LAST:
-        case WHERE_BEGINNING:
-        case WHERE_BEHIND:
-        case WHERE_TIME:
-            break;
-    }
-    return RD_KAFKA_OFFSET_BEGINNING;
-}
-
 static int64_t between(int64_t n, int64_t low, int64_t high)
 {
     return n < low ? low : n > high ? high : n;
@@ -150,44 +134,43 @@ static int64_t place(struct where where, int64_t at_time, int64_t low,
 #define LEADER_MS 5000 /* one that needs longer is not well */
 
 /* -1: none. `topic` starts as NULL, and caches the search. */
-static int32_t where_leader(const struct rd_kafka_metadata *m,
-                            const rd_kafka_topic_partition_t *p,
-                            const struct rd_kafka_metadata_topic **topic)
+static int32_t where_leader(const struct metadata_response *m,
+                            const struct partition_offset *p,
+                            const struct metadata_response_topic **topic)
 {
-    if (*topic == NULL || strcmp((*topic)->topic, p->topic) != 0) {
+    if (*topic == NULL || strcmp((*topic)->name.p, p->topic) != 0) {
         *topic = client_find_topic(m, p->topic);
     }
-    for (int i = 0; *topic != NULL && i < (*topic)->partition_cnt; i++) {
+    for (int i = 0; *topic != NULL && i < (*topic)->n_partitions; i++) {
         /* they come in order, but for those of a foreign cluster */
-        int at = (i + (int)p->partition) % (*topic)->partition_cnt;
-        if ((*topic)->partitions[at].id == p->partition) {
-            return (*topic)->partitions[at].leader;
+        int at = (i + (int)p->partition) % (*topic)->n_partitions;
+        if ((*topic)->partitions[at].partition_index == p->partition) {
+            return (*topic)->partitions[at].leader_id;
         }
     }
     return -1;
 }
 
 /* One leader that is silent leaves time for the others. */
-void where_each_leader(const struct cli *cli,
-                       rd_kafka_topic_partition_list_t *list,
+void where_each_leader(const struct cli *cli, struct offset_list *list,
                        void (*send)(struct where_batch *batch, void *arg),
                        void *arg)
 {
     char address[ADDRESS_TEXT_SIZE];
     struct where_batch batch = {.to = {.cli = cli, .address = address}};
     int most = MIN(client_patience_ms(cli) / 4, LEADER_MS);
-    const struct rd_kafka_metadata *m = client_try_metadata(cli, 0);
-    for (int b = 0; m != NULL && b < m->broker_cnt; b++) {
-        const struct rd_kafka_metadata_topic *topic = NULL;
-        address_write(m->brokers[b].host, m->brokers[b].port, address);
-        for (int i = 0; i < list->cnt; i++) {
-            rd_kafka_topic_partition_t *p = &list->elems[i];
-            if (p->err != RD_KAFKA_RESP_ERR_NO_ERROR &&
-                where_leader(m, p, &topic) == m->brokers[b].id) {
+    const struct metadata_response *m = client_try_metadata(cli, 0);
+    for (int b = 0; m != NULL && b < m->n_brokers; b++) {
+        const struct metadata_response_topic *topic = NULL;
+        address_write_wire(m->brokers[b].host, m->brokers[b].port, address);
+        for (int i = 0; i < list->n; i++) {
+            struct partition_offset *p = &list->items[i];
+            if (p->error != KAFKA_NONE &&
+                where_leader(m, p, &topic) == m->brokers[b].node_id) {
                 batch.of[batch.n++] = p;
             }
             if (batch.n == WHERE_BATCH_MAX ||
-                (batch.n > 0 && i == list->cnt - 1)) {
+                (batch.n > 0 && i == list->n - 1)) {
                 batch.to.timeout_ms = MIN(client_timeout_ms(cli), most);
                 send(&batch, arg);
                 arena_free(&batch.arena);
@@ -198,12 +181,12 @@ void where_each_leader(const struct cli *cli,
     client_metadata_free(m);
 }
 
-rd_kafka_topic_partition_t *where_batch_find(struct where_batch *batch,
-                                             struct wire_str topic,
-                                             int32_t partition)
+struct partition_offset *where_batch_find(struct where_batch *batch,
+                                          struct wire_str topic,
+                                          int32_t partition)
 {
     for (int i = 0; i < batch->n; i++) {
-        rd_kafka_topic_partition_t *p = batch->of[batch->cursor];
+        struct partition_offset *p = batch->of[batch->cursor];
         batch->cursor = (batch->cursor + 1) % batch->n;
         if (p->partition == partition && wire_str_is(topic, p->topic)) {
             return p;
@@ -229,7 +212,7 @@ void where_list_offsets(struct where_batch *b, int64_t place, bool committed)
         in.topics[in.n_topics - 1].n_partitions++;
         all[i].partition_index = b->of[i]->partition;
         all[i].timestamp = place;
-        b->of[i]->err = RD_KAFKA_RESP_ERR__TIMED_OUT;
+        b->of[i]->error = KAFKA_REQUEST_TIMED_OUT;
     }
     b->to.api = API_LIST_OFFSETS;
     b->to.version = 2;
@@ -238,10 +221,10 @@ void where_list_offsets(struct where_batch *b, int64_t place, bool committed)
         for (int i = 0; i < out.topics[t].n_partitions; i++) {
             const struct list_offsets_response_partition *r =
                 &out.topics[t].partitions[i];
-            rd_kafka_topic_partition_t *p =
+            struct partition_offset *p =
                 where_batch_find(b, out.topics[t].name, r->partition_index);
             if (p != NULL) {
-                p->err = r->error_code;
+                p->error = r->error_code;
                 p->offset = r->error_code == KAFKA_NONE ? r->offset : p->offset;
             }
         }
@@ -259,31 +242,27 @@ static void list_offsets(struct where_batch *batch, void *arg)
     where_list_offsets(batch, lookup->place, lookup->committed);
 }
 
-static bool reads_committed(const struct cli *cli, rd_kafka_t *rk)
+static bool reads_committed(const struct cli *cli,
+                            enum where_isolation isolation)
 {
-    char level[32] = "";
-    size_t size = sizeof level;
-    if (rk != NULL) {
-        (void)rd_kafka_conf_get(rd_kafka_conf(rk), "isolation.level", level,
-                                &size);
-    }
-    return strcasecmp(client_property(cli, "isolation.level", level),
-                      "read_committed") == 0;
+    const char *level = client_property(cli, "isolation.level", NULL);
+    return level != NULL ? strcasecmp(level, "read_committed") == 0
+                         : isolation == WHERE_COMMITTED;
 }
 
-int where_ask(const struct cli *cli, rd_kafka_t *rk, int64_t place,
-              rd_kafka_topic_partition_list_t *list, bool patient)
+int where_ask(const struct cli *cli, enum where_isolation isolation,
+              int64_t place, struct offset_list *list, bool patient)
 {
-    struct lookup lookup = {place, reads_committed(cli, rk)};
-    int left = list->cnt;
-    for (int i = 0; i < list->cnt; i++) {
-        list->elems[i].err = RD_KAFKA_RESP_ERR_LEADER_NOT_AVAILABLE;
+    struct lookup lookup = {place, reads_committed(cli, isolation)};
+    int left = list->n;
+    for (int i = 0; i < list->n; i++) {
+        list->items[i].error = KAFKA_LEADER_NOT_AVAILABLE;
     }
     while (left > 0) {
         where_each_leader(cli, list, list_offsets, &lookup);
         left = 0;
-        for (int i = 0; i < list->cnt; i++) {
-            left += list->elems[i].err != RD_KAFKA_RESP_ERR_NO_ERROR;
+        for (int i = 0; i < list->n; i++) {
+            left += list->items[i].error != KAFKA_NONE;
         }
         if (left > 0 && !(patient && client_pause(cli))) {
             break;
@@ -298,13 +277,13 @@ int where_ask(const struct cli *cli, rd_kafka_t *rk, int64_t place,
 /* A time without its @ is an offset beyond every end: all records would be
  * trimmed, or skipped. */
 static void refuse_time_as_offset(const struct cli *cli, int64_t offset,
-                                  const rd_kafka_topic_partition_list_t *highs)
+                                  const struct offset_list *highs)
 {
     char text[24];
     int64_t ms, highest = -1;
-    for (int i = 0; i < highs->cnt; i++) {
-        const rd_kafka_topic_partition_t *p = &highs->elems[i];
-        if (p->err == RD_KAFKA_RESP_ERR_NO_ERROR && p->offset > highest) {
+    for (int i = 0; i < highs->n; i++) {
+        const struct partition_offset *p = &highs->items[i];
+        if (p->error == KAFKA_NONE && p->offset > highest) {
             highest = p->offset;
         }
     }
@@ -318,50 +297,46 @@ static void refuse_time_as_offset(const struct cli *cli, int64_t offset,
     }
 }
 
-int where_place(const struct cli *cli, rd_kafka_t *rk, struct where where,
-                rd_kafka_topic_partition_list_t *list, bool patient)
+int where_place(const struct cli *cli, enum where_isolation isolation,
+                struct where where, struct offset_list *list, bool patient)
 {
-    rd_kafka_topic_partition_list_t *lows =
-        rd_kafka_topic_partition_list_copy(list);
-    rd_kafka_topic_partition_list_t *highs =
-        rd_kafka_topic_partition_list_copy(list);
-    int failed = where_ask(cli, rk, RD_KAFKA_OFFSET_BEGINNING, lows, patient);
+    struct offset_list *lows = offset_list_copy(list);
+    struct offset_list *highs = offset_list_copy(list);
+    int failed = where_ask(cli, isolation, WHERE_EARLIEST, lows, patient);
     failed +=
-        where_ask(cli, rk, RD_KAFKA_OFFSET_END, highs, patient && failed == 0);
+        where_ask(cli, isolation, WHERE_LATEST, highs, patient && failed == 0);
     if (where.kind == WHERE_AT) {
         refuse_time_as_offset(cli, where.n, highs);
     } else if (where.kind == WHERE_TIME) {
-        failed += where_ask(cli, rk, where.n, list, patient && failed == 0);
+        failed +=
+            where_ask(cli, isolation, where.n, list, patient && failed == 0);
     }
     failed = 0;
-    for (int i = 0; i < list->cnt; i++) {
-        rd_kafka_topic_partition_t *p = &list->elems[i];
-        p->err = lows->elems[i].err != RD_KAFKA_RESP_ERR_NO_ERROR
-                     ? lows->elems[i].err
-                 : highs->elems[i].err != RD_KAFKA_RESP_ERR_NO_ERROR
-                     ? highs->elems[i].err
-                 : where.kind == WHERE_TIME ? p->err
-                                            : RD_KAFKA_RESP_ERR_NO_ERROR;
-        failed += p->err != RD_KAFKA_RESP_ERR_NO_ERROR;
-        if (p->err == RD_KAFKA_RESP_ERR_NO_ERROR) {
-            p->offset = place(where, p->offset, lows->elems[i].offset,
-                              highs->elems[i].offset);
+    for (int i = 0; i < list->n; i++) {
+        struct partition_offset *p = &list->items[i];
+        p->error = lows->items[i].error != KAFKA_NONE    ? lows->items[i].error
+                   : highs->items[i].error != KAFKA_NONE ? highs->items[i].error
+                   : where.kind == WHERE_TIME            ? p->error
+                                                         : KAFKA_NONE;
+        failed += p->error != KAFKA_NONE;
+        if (p->error == KAFKA_NONE) {
+            p->offset = place(where, p->offset, lows->items[i].offset,
+                              highs->items[i].offset);
         }
     }
-    rd_kafka_topic_partition_list_destroy(lows);
-    rd_kafka_topic_partition_list_destroy(highs);
+    offset_list_free(lows);
+    offset_list_free(highs);
     return failed;
 }
 
 /* One of them by name. */
 static int tell_unanswered(const struct cli *cli,
-                           const rd_kafka_topic_partition_list_t *list,
-                           int failed)
+                           const struct offset_list *list, int failed)
 {
     char what[400];
     char more[40] = "";
     int i = 0;
-    while (list->elems[i].err == RD_KAFKA_RESP_ERR_NO_ERROR) {
+    while (list->items[i].error == KAFKA_NONE) {
         i++;
     }
     if (failed > 1) {
@@ -369,14 +344,14 @@ static int tell_unanswered(const struct cli *cli,
     }
     snprintf(what, sizeof what,
              "The leader of partition %d of %.250s%s did not respond",
-             (int)list->elems[i].partition, list->elems[i].topic, more);
+             (int)list->items[i].partition, list->items[i].topic, more);
     return client_no_answer(cli, what);
 }
 
-int where_resolve(const struct cli *cli, rd_kafka_t *rk, struct where where,
-                  rd_kafka_topic_partition_list_t *list)
+int where_resolve(const struct cli *cli, enum where_isolation isolation,
+                  struct where where, struct offset_list *list)
 {
-    int failed = where_place(cli, rk, where, list, true);
+    int failed = where_place(cli, isolation, where, list, true);
     return failed > 0 ? tell_unanswered(cli, list, failed) : EXIT_DONE;
 }
 
@@ -421,44 +396,43 @@ bool where_has_partition(const struct cli *cli, int32_t partition)
 }
 
 int64_t where_add_partitions(const struct cli *cli,
-                             const struct rd_kafka_metadata_topic *topic,
-                             rd_kafka_topic_partition_list_t *list)
+                             const struct metadata_response_topic *topic,
+                             struct offset_list *list)
 {
     struct numbers numbers = {0, NULL};
     int64_t n;
     while ((n = next_number(cli, &numbers)) >= 0) {
-        if (n >= topic->partition_cnt) {
+        if (n >= topic->n_partitions) {
             return n;
         }
     }
-    for (int k = 0; k < topic->partition_cnt; k++) {
-        if (where_has_partition(cli, topic->partitions[k].id)) {
-            rd_kafka_topic_partition_list_add(list, topic->topic,
-                                              topic->partitions[k].id);
+    for (int k = 0; k < topic->n_partitions; k++) {
+        if (where_has_partition(cli, topic->partitions[k].partition_index)) {
+            offset_list_add(list, topic->name.p,
+                            topic->partitions[k].partition_index);
         }
     }
     return -1;
 }
 
-rd_kafka_topic_partition_list_t *where_partitions(const struct cli *cli,
-                                                  const char *topic,
-                                                  int *status)
+struct offset_list *where_partitions(const struct cli *cli, const char *topic,
+                                     int *status)
 {
-    const struct rd_kafka_metadata *m = client_metadata(cli, status);
+    const struct metadata_response *m = client_metadata(cli, status);
     if (m == NULL) {
         return NULL;
     }
-    const struct rd_kafka_metadata_topic *t = client_find_topic(m, topic);
-    rd_kafka_topic_partition_list_t *list = NULL;
+    const struct metadata_response_topic *t = client_find_topic(m, topic);
+    struct offset_list *list = NULL;
     if (t == NULL) {
         *status = client_no_topic(cli, topic);
     } else {
-        list = rd_kafka_topic_partition_list_new(t->partition_cnt);
+        list = offset_list_new();
         int64_t missing = where_add_partitions(cli, t, list);
         if (missing >= 0) {
             cli_usage(cli,
                       "--partition %lld: topic %s has only partitions 0 to %d.",
-                      (long long)missing, topic, t->partition_cnt - 1);
+                      (long long)missing, topic, t->n_partitions - 1);
         }
     }
     client_metadata_free(m);

@@ -4,9 +4,9 @@
 #ifndef TOOLS_QUERY_WHERE_H
 #define TOOLS_QUERY_WHERE_H
 
-#include <librdkafka/rdkafka.h>
-
+#include "schema/metadata.h"
 #include "tools/cli/cli.h"
+#include "tools/cli/offset_list.h"
 #include "tools/client/request.h"
 
 #define WHERE_WORDS                                                         \
@@ -43,57 +43,59 @@ int64_t where_time(const struct cli *cli, const char *option,
 /* The same, also an age without its minus: "1h". */
 int64_t where_since(const struct cli *cli, const char *option,
                     int64_t otherwise);
-/* As the client library takes it when it begins to read; WHERE_LAST,
- * WHERE_BEHIND and WHERE_TIME have to be resolved first. */
-int64_t where_logical(struct where where);
+
+/* The timestamps with which ListOffsets asks for the ends of a partition. */
+#define WHERE_LATEST (-1)
+#define WHERE_EARLIEST (-2)
+/* Whether a partition ends at its oldest open transaction. -X isolation.level
+ * overrides it. */
+enum where_isolation { WHERE_UNCOMMITTED, WHERE_COMMITTED };
+
 /* Partitions that have one leader. */
 #define WHERE_BATCH_MAX 2000
 struct where_batch {
     struct client_request to; /* lacks the API */
-    rd_kafka_topic_partition_t *of[WHERE_BATCH_MAX];
+    struct partition_offset *of[WHERE_BATCH_MAX];
     int n, cursor;
     struct arena arena; /* for the request and the response */
 };
-/* Calls `send` for the partitions of the list that have `err` and a leader. */
-void where_each_leader(const struct cli *cli,
-                       rd_kafka_topic_partition_list_t *list,
+/* Calls `send` for the listed partitions that have an error and a leader. */
+void where_each_leader(const struct cli *cli, struct offset_list *list,
                        void (*send)(struct where_batch *batch, void *arg),
                        void *arg);
 /* The partition that a response names, or NULL. */
-rd_kafka_topic_partition_t *where_batch_find(struct where_batch *batch,
-                                             struct wire_str topic,
-                                             int32_t partition);
+struct partition_offset *where_batch_find(struct where_batch *batch,
+                                          struct wire_str topic,
+                                          int32_t partition);
 /* One ListOffsets request, as in where_ask. */
 void where_list_offsets(struct where_batch *batch, int64_t place,
                         bool committed);
 /* Asks for the same place in every partition of the list, all at once: the
- * first offset at or after a time in milliseconds, RD_KAFKA_OFFSET_BEGINNING or
- * _END. Sets the offsets, or `err` where no answer came; gives how many these
- * are. `patient`: asks again as long as --wait lets it, for leaders that are
- * being elected. A consumer `rk` sets the isolation level; without one, an open
- * transaction is not an end. */
-int where_ask(const struct cli *cli, rd_kafka_t *rk, int64_t place,
-              rd_kafka_topic_partition_list_t *list, bool patient);
+ * first offset at or after a time in milliseconds, WHERE_EARLIEST or
+ * WHERE_LATEST. Sets the offsets, or `error` where no answer came; gives how
+ * many these are. `patient`: asks again as long as --wait lets it, for leaders
+ * that are being elected. */
+int where_ask(const struct cli *cli, enum where_isolation isolation,
+              int64_t place, struct offset_list *list, bool patient);
 /* Sets the offset of every partition in the list to the place, between the
  * partition's ends; the rest as where_ask. Ends the process with EXIT_USAGE for
  * an offset far beyond all ends that looks like a time. */
-int where_place(const struct cli *cli, rd_kafka_t *rk, struct where where,
-                rd_kafka_topic_partition_list_t *list, bool patient);
+int where_place(const struct cli *cli, enum where_isolation isolation,
+                struct where where, struct offset_list *list, bool patient);
 /* The same, patiently: gives an exit status; a sentence was printed then. */
-int where_resolve(const struct cli *cli, rd_kafka_t *rk, struct where where,
-                  rd_kafka_topic_partition_list_t *list);
+int where_resolve(const struct cli *cli, enum where_isolation isolation,
+                  struct where where, struct offset_list *list);
 /* Whether it is among those of the repeated option --partition ("3", "0,1");
  * without that all are. */
 bool where_has_partition(const struct cli *cli, int32_t partition);
 /* Adds the partitions of a topic to the list, all or those that are named.
  * Gives the number of one that it does not have, else -1. */
 int64_t where_add_partitions(const struct cli *cli,
-                             const struct rd_kafka_metadata_topic *topic,
-                             rd_kafka_topic_partition_list_t *list);
+                             const struct metadata_response_topic *topic,
+                             struct offset_list *list);
 /* The same in a list of its own. NULL: *status, a sentence was printed. */
-rd_kafka_topic_partition_list_t *where_partitions(const struct cli *cli,
-                                                  const char *topic,
-                                                  int *status);
+struct offset_list *where_partitions(const struct cli *cli, const char *topic,
+                                     int *status);
 /* Parses TOPIC or TOPIC/N. Returns N or -1, and sets *topic_size to the length
  * of TOPIC. Ends the process with EXIT_USAGE if N is invalid. */
 int32_t where_split_partition(const struct cli *cli, const char *text,

@@ -203,18 +203,18 @@ static int mark_uneven(const struct cli *cli, struct spec *s)
 {
     json_t *targets = json_object();
     int status = add_move_targets(cli, targets);
-    const struct rd_kafka_metadata *m =
+    const struct metadata_response *m =
         status == EXIT_DONE ? client_metadata(cli, &status) : NULL;
     status = m != NULL ? add_move_targets(cli, targets) : status;
-    for (int i = 0; m != NULL && status == EXIT_DONE && i < m->topic_cnt; i++) {
-        const struct rd_kafka_metadata_topic *t = &m->topics[i];
-        struct spec_item *topic = spec_find(s, SPEC_TOPIC, t->topic);
-        for (int k = 0; topic != NULL && k < t->partition_cnt; k++) {
+    for (int i = 0; m != NULL && status == EXIT_DONE && i < m->n_topics; i++) {
+        const struct metadata_response_topic *t = &m->topics[i];
+        struct spec_item *topic = spec_find(s, SPEC_TOPIC, t->name.p);
+        for (int k = 0; topic != NULL && k < t->n_partitions; k++) {
             char key[PARTITION_KEY_SIZE];
-            snprintf(key, sizeof key, "%s/%d", t->topic, k);
+            snprintf(key, sizeof key, "%s/%d", t->name.p, k);
             const json_t *to = json_object_get(targets, key);
             int n = to != NULL ? (int)json_array_size(to)
-                               : t->partitions[k].replica_cnt;
+                               : t->partitions[k].n_replica_nodes;
             topic->uneven |= n != topic->replicas;
             topic->replicas = MAX(topic->replicas, n);
         }

@@ -174,22 +174,22 @@ static void request_new_leaders(const struct cli *cli, const struct fault *f,
 
 /* Returns whether a partition other than the canary's has a new leader. */
 static bool report_new_leaders(struct runner *r, const struct fault *f,
-                               const struct rd_kafka_metadata *before,
-                               const struct rd_kafka_metadata *after)
+                               const struct metadata_response *before,
+                               const struct metadata_response *after)
 {
     int changed = 0, total = 0;
     bool any = false;
-    for (int i = 0; i < before->topic_cnt; i++) {
-        const struct rd_kafka_metadata_topic *old = &before->topics[i];
-        const struct rd_kafka_metadata_topic *now =
-            client_find_topic(after, old->topic);
-        if (now == NULL ||
-            !is_target(f, &client_metadata_response(before)->topics[i])) {
+    for (int i = 0; i < before->n_topics; i++) {
+        const struct metadata_response_topic *old = &before->topics[i];
+        const struct metadata_response_topic *now =
+            client_find_topic(after, old->name.p);
+        if (now == NULL || !is_target(f, old)) {
             continue;
         }
-        for (int k = 0; k < old->partition_cnt && k < now->partition_cnt; k++) {
-            bool moved = old->partitions[k].leader != now->partitions[k].leader;
-            any |= moved && strcmp(old->topic, CANARY_TOPIC) != 0;
+        for (int k = 0; k < old->n_partitions && k < now->n_partitions; k++) {
+            bool moved =
+                old->partitions[k].leader_id != now->partitions[k].leader_id;
+            any |= moved && strcmp(old->name.p, CANARY_TOPIC) != 0;
             changed += moved;
             total++;
         }
@@ -205,11 +205,11 @@ static bool move_leaders(struct runner *r, const struct fault *f)
     bool moved = false;
     timeline_add(&r->timeline, fault_name(f->kind),
                  "moving each to another broker");
-    const struct rd_kafka_metadata *after = NULL;
-    const struct rd_kafka_metadata *before =
+    const struct metadata_response *after = NULL;
+    const struct metadata_response *before =
         client_try_metadata(r->cli, ADMIN_MS);
     if (before != NULL) {
-        request_new_leaders(r->cli, f, client_metadata_response(before));
+        request_new_leaders(r->cli, f, before);
         runner_sleep(r, f->duration_ms);
         after = client_try_metadata(r->cli, ADMIN_MS);
     }

@@ -160,18 +160,18 @@ static void check_limits(const struct health_check *check,
 
 static void check_brokers(const struct health_check *check, bool with_state)
 {
-    for (int i = 0; i < check->metadata->broker_cnt; i++) {
-        const struct rd_kafka_metadata_broker *b = &check->metadata->brokers[i];
+    for (int i = 0; i < check->metadata->n_brokers; i++) {
+        const struct metadata_response_broker *b = &check->metadata->brokers[i];
         char address[ADDRESS_TEXT_SIZE];
         struct self self;
-        address_write(b->host, b->port, address);
+        address_write_wire(b->host, b->port, address);
         enum outcome outcome =
             send_request(check->cli, address, timeout_ms_of(check), &self);
         if (outcome == SELF_NO_RESPONSE &&
             cli_has(check->cli, "until-healthy")) {
             health_warn(check,
                         "Broker %d did not respond to the readiness check.",
-                        (int)b->id);
+                        (int)b->node_id);
         } else if (outcome == SELF_DESCRIBED && self.not_ready[0] != '\0') {
             health_warn(check,
                         "Broker %d is not ready, so do not restart another "
@@ -199,11 +199,11 @@ void broker_self_check_clocks(const struct health_check *check)
 {
     struct self behind = {.node = -1}, ahead = {.node = -1};
     int timeout_ms = timeout_ms_of(check);
-    for (int i = 0; i < check->metadata->broker_cnt; i++) {
-        const struct rd_kafka_metadata_broker *b = &check->metadata->brokers[i];
+    for (int i = 0; i < check->metadata->n_brokers; i++) {
+        const struct metadata_response_broker *b = &check->metadata->brokers[i];
         char address[ADDRESS_TEXT_SIZE];
         struct self self;
-        address_write(b->host, b->port, address);
+        address_write_wire(b->host, b->port, address);
         if (send_request(check->cli, address, timeout_ms, &self) !=
             SELF_DESCRIBED) {
             continue;
@@ -231,8 +231,8 @@ void broker_self_check_clocks(const struct health_check *check)
 static bool describe(const struct health_check *check, int i,
                      char address[ADDRESS_TEXT_SIZE], struct self *self)
 {
-    const struct rd_kafka_metadata_broker *b = &check->metadata->brokers[i];
-    address_write(b->host, b->port, address);
+    const struct metadata_response_broker *b = &check->metadata->brokers[i];
+    address_write_wire(b->host, b->port, address);
     return send_request(check->cli, address, timeout_ms_of(check), self) ==
            SELF_DESCRIBED;
 }
@@ -240,8 +240,8 @@ static bool describe(const struct health_check *check, int i,
 bool broker_self_is_empty(const struct health_check *check,
                           const json_t *silent, int32_t node)
 {
-    for (int i = 0; i < check->metadata->broker_cnt; i++) {
-        int32_t id = check->metadata->brokers[i].id;
+    for (int i = 0; i < check->metadata->n_brokers; i++) {
+        int32_t id = check->metadata->brokers[i].node_id;
         char address[ADDRESS_TEXT_SIZE];
         struct self self;
         if (id == node || move_state_has(silent, id) ||
@@ -264,7 +264,7 @@ bool broker_self_find_checker(const struct health_check *check,
     bool is_old = send_request(check->cli, NULL, timeout_ms_of(check), &self) ==
                       SELF_DESCRIBED &&
                   !self.checks_itself;
-    for (int i = 0; is_old && i < check->metadata->broker_cnt; i++) {
+    for (int i = 0; is_old && i < check->metadata->n_brokers; i++) {
         if (describe(check, i, address, &self) && self.checks_itself) {
             return true;
         }

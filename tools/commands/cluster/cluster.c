@@ -38,34 +38,35 @@ static int probe_ms(const struct cli *cli)
 }
 
 /* How many partitions `node` leads and holds; both counted over all topics. */
-static void count_node(const struct rd_kafka_metadata *m, int32_t node,
+static void count_node(const struct metadata_response *m, int32_t node,
                        int *leads, int *replicas)
 {
     *leads = *replicas = 0;
-    for (int t = 0; t < m->topic_cnt; t++) {
-        for (int i = 0; i < m->topics[t].partition_cnt; i++) {
-            const struct rd_kafka_metadata_partition *p =
+    for (int t = 0; t < m->n_topics; t++) {
+        for (int i = 0; i < m->topics[t].n_partitions; i++) {
+            const struct metadata_response_partition *p =
                 &m->topics[t].partitions[i];
-            *leads += p->leader == node;
-            for (int r = 0; r < p->replica_cnt; r++) {
-                *replicas += p->replicas[r] == node;
+            *leads += p->leader_id == node;
+            for (int r = 0; r < p->n_replica_nodes; r++) {
+                *replicas += p->replica_nodes[r] == node;
             }
         }
     }
 }
 
 static void add_partitions(struct cluster_health *h,
-                           const struct rd_kafka_metadata *m,
+                           const struct metadata_response *m,
                            const int *min_isr)
 {
-    for (int t = 0; t < m->topic_cnt; t++) {
-        for (int i = 0; i < m->topics[t].partition_cnt; i++) {
-            const struct rd_kafka_metadata_partition *p =
+    for (int t = 0; t < m->n_topics; t++) {
+        for (int i = 0; i < m->topics[t].n_partitions; i++) {
+            const struct metadata_response_partition *p =
                 &m->topics[t].partitions[i];
             cluster_health_add_partition(
-                h, m->topics[t].topic, p->id,
-                (struct partition_facts){p->leader, p->replica_cnt, p->isr_cnt,
-                                         p->replicas, p->isrs},
+                h, m->topics[t].name.p, p->partition_index,
+                (struct partition_facts){p->leader_id, p->n_replica_nodes,
+                                         p->n_isr_nodes, p->replica_nodes,
+                                         p->isr_nodes},
                 min_isr[t]);
         }
     }
@@ -73,17 +74,17 @@ static void add_partitions(struct cluster_health *h,
 
 static int compare_brokers(const void *a, const void *b)
 {
-    const struct rd_kafka_metadata_broker *x = a, *y = b;
-    return x->id < y->id ? -1 : x->id > y->id;
+    const struct metadata_response_broker *x = a, *y = b;
+    return x->node_id < y->node_id ? -1 : x->node_id > y->node_id;
 }
 
-static bool is_listed(const struct rd_kafka_metadata *m, json_t *rows,
+static bool is_listed(const struct metadata_response *m, json_t *rows,
                       int32_t node)
 {
     size_t i;
     json_t *row;
-    for (int b = 0; b < m->broker_cnt; b++) {
-        if (m->brokers[b].id == node) {
+    for (int b = 0; b < m->n_brokers; b++) {
+        if (m->brokers[b].node_id == node) {
             return true;
         }
     }
@@ -97,23 +98,23 @@ static bool is_listed(const struct rd_kafka_metadata *m, json_t *rows,
 }
 
 /* Brokers that nobody knows any more, but that hold replicas. */
-static void add_down(const struct rd_kafka_metadata *m, json_t *rows)
+static void add_down(const struct metadata_response *m, json_t *rows)
 {
-    for (int t = 0; t < m->topic_cnt; t++) {
-        for (int i = 0; i < m->topics[t].partition_cnt; i++) {
-            const struct rd_kafka_metadata_partition *p =
+    for (int t = 0; t < m->n_topics; t++) {
+        for (int i = 0; i < m->topics[t].n_partitions; i++) {
+            const struct metadata_response_partition *p =
                 &m->topics[t].partitions[i];
-            for (int r = 0; r < p->replica_cnt; r++) {
+            for (int r = 0; r < p->n_replica_nodes; r++) {
                 int leads, replicas;
-                if (is_listed(m, rows, p->replicas[r])) {
+                if (is_listed(m, rows, p->replica_nodes[r])) {
                     continue;
                 }
-                count_node(m, p->replicas[r], &leads, &replicas);
+                count_node(m, p->replica_nodes[r], &leads, &replicas);
                 json_array_append_new(
                     rows, json_pack("{s:i, s:s, s:n, s:n, s:b, s:i, s:i}",
-                                    "node", p->replicas[r], "state", "down",
-                                    "host", "port", "controller", 0, "leads",
-                                    leads, "replicas", replicas));
+                                    "node", p->replica_nodes[r], "state",
+                                    "down", "host", "port", "controller", 0,
+                                    "leads", leads, "replicas", replicas));
             }
         }
     }
@@ -122,7 +123,7 @@ static void add_down(const struct rd_kafka_metadata *m, json_t *rows)
 /* Registered brokers that Metadata omits, also those without replicas. A broker
  * that has come up since then counts as down, because nothing checks it. */
 static void add_registered(const struct cli *cli,
-                           const struct rd_kafka_metadata *m, json_t *rows)
+                           const struct metadata_response *m, json_t *rows)
 {
     struct nodes nodes;
     if (!nodes_query_brokers(cli, probe_ms(cli), &nodes)) {
@@ -145,21 +146,24 @@ static void add_registered(const struct cli *cli,
 }
 
 static json_t *broker_rows(const struct cli *cli,
-                           const struct rd_kafka_metadata *m,
+                           const struct metadata_response *m,
                            int32_t controller)
 {
     json_t *rows = json_array();
-    qsort(m->brokers, (size_t)m->broker_cnt, sizeof *m->brokers,
-          compare_brokers);
-    for (int i = 0; i < m->broker_cnt; i++) {
-        const struct rd_kafka_metadata_broker *b = &m->brokers[i];
+    if (m->n_brokers > 0) {
+        qsort(m->brokers, (size_t)m->n_brokers, sizeof *m->brokers,
+              compare_brokers);
+    }
+    for (int i = 0; i < m->n_brokers; i++) {
+        const struct metadata_response_broker *b = &m->brokers[i];
         int leads, replicas;
-        count_node(m, b->id, &leads, &replicas);
+        count_node(m, b->node_id, &leads, &replicas);
         json_array_append_new(
-            rows, json_pack("{s:i, s:s, s:o, s:i, s:b, s:i, s:i}", "node",
-                            b->id, "state", "up", "host", output_text(b->host),
-                            "port", b->port, "controller", b->id == controller,
-                            "leads", leads, "replicas", replicas));
+            rows,
+            json_pack("{s:i, s:s, s:o, s:i, s:b, s:i, s:i}", "node", b->node_id,
+                      "state", "up", "host", output_wire(b->host), "port",
+                      b->port, "controller", b->node_id == controller, "leads",
+                      leads, "replicas", replicas));
     }
     add_registered(cli, m, rows);
     add_down(m, rows);
@@ -200,9 +204,9 @@ static void print_status(const struct cli *cli, json_t *status)
 /* In Metadata, a broker that is out of service names another as the controller,
  * to send changes there. DescribeCluster has the one that it knows. */
 static int32_t find_controller(const struct cli *cli,
-                               const struct rd_kafka_metadata *m)
+                               const struct metadata_response *m)
 {
-    int32_t id = client_metadata_response(m)->controller_id;
+    int32_t id = m->controller_id;
     struct nodes nodes;
     if (id >= 0 && nodes_query_brokers(cli, probe_ms(cli), &nodes)) {
         id = nodes.cluster.controller_id;
@@ -212,10 +216,10 @@ static int32_t find_controller(const struct cli *cli,
 }
 
 static json_t *status_json(const struct cli *cli,
-                           const struct rd_kafka_metadata *m,
+                           const struct metadata_response *m,
                            struct cluster_health *h, const json_t *dead)
 {
-    struct wire_str id = client_metadata_response(m)->cluster_id;
+    struct wire_str id = m->cluster_id;
     int32_t controller =
         json_array_size(dead) > 0 ? -1 : find_controller(cli, m);
     int *min_isr = min_isr_find(cli, m);
@@ -224,14 +228,14 @@ static json_t *status_json(const struct cli *cli,
     json_t *all = json_pack(
         "{s:o, s:i, s:i, s:i, s:i, s:i, s:i, s:o}", "cluster",
         id.n > 0 ? output_wire(id) : json_null(), "controller", (int)controller,
-        "topics", m->topic_cnt, "partitions", h->partitions, "leaderless",
+        "topics", m->n_topics, "partitions", h->partitions, "leaderless",
         h->leaderless.n, "under_replicated", h->under_replicated.n,
         "under_min_isr", h->under_min_isr.n, "brokers",
         broker_rows(cli, m, controller));
     return all;
 }
 
-static void add_level(const struct cli *cli, const struct rd_kafka_metadata *m,
+static void add_level(const struct cli *cli, const struct metadata_response *m,
                       json_t *all)
 {
     struct cluster_level level;
@@ -261,7 +265,7 @@ int cluster_status_run(struct cli *cli)
 {
     int status = EXIT_FAILED;
     cli_output(cli);
-    const struct rd_kafka_metadata *m = move_state_metadata(cli, &status);
+    const struct metadata_response *m = move_state_metadata(cli, &status);
     if (m != NULL) {
         json_t *dead = unreachable_brokers_report(cli, m);
         json_t *all = status_json(cli, m, &(struct cluster_health){0}, dead);
@@ -313,16 +317,16 @@ const char cluster_health_more[] =
 
 /* Empty if the user may not describe their topics. */
 static const char *corrupt_partitions(const struct cli *cli,
-                                      const struct rd_kafka_metadata *m,
+                                      const struct metadata_response *m,
                                       int node, struct arena *text)
 {
     struct partition_examples found = {0};
     size_t i, k;
     json_t *rows = json_array(), *row, *replica;
-    for (int t = 0; t < m->topic_cnt; t++) {
-        for (int p = 0; p < m->topics[t].partition_cnt; p++) {
+    for (int t = 0; t < m->n_topics; t++) {
+        for (int p = 0; p < m->topics[t].n_partitions; p++) {
             json_array_append_new(
-                rows, json_pack("{s:s, s:i}", "topic", m->topics[t].topic,
+                rows, json_pack("{s:s, s:i}", "topic", m->topics[t].name.p,
                                 "partition", p));
         }
     }
@@ -580,7 +584,7 @@ static void print_health(const struct cli *cli, json_t *all)
 /* NULL: nobody answers; *status, and a sentence was printed. */
 static json_t *health(const struct cli *cli, int *status)
 {
-    const struct rd_kafka_metadata *m = move_state_metadata(cli, status);
+    const struct metadata_response *m = move_state_metadata(cli, status);
     if (m == NULL) {
         return NULL;
     }
@@ -627,7 +631,7 @@ static json_t *health(const struct cli *cli, int *status)
 /* A cluster that is being started is waited for in silence. */
 static void await_answer(const struct cli *cli)
 {
-    const struct rd_kafka_metadata *m = NULL;
+    const struct metadata_response *m = NULL;
     for (int left;
          m == NULL && (left = client_timeout_ms(cli)) > 2 * HEALTH_AGAIN_MS;) {
         m = client_try_metadata(cli, left - HEALTH_AGAIN_MS);

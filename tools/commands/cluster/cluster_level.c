@@ -110,16 +110,16 @@ static enum kafka_error raise_level(const struct cli *cli,
 }
 
 void cluster_level_query(const struct cli *cli,
-                         const struct rd_kafka_metadata *metadata,
+                         const struct metadata_response *metadata,
                          struct cluster_level *out)
 {
     *out = (struct cluster_level){0};
-    for (int i = 0; i < metadata->broker_cnt; i++) {
-        const struct rd_kafka_metadata_broker *b = &metadata->brokers[i];
+    for (int i = 0; i < metadata->n_brokers; i++) {
+        const struct metadata_response_broker *b = &metadata->brokers[i];
         char address[ADDRESS_TEXT_SIZE];
         unsigned before = out->newest;
         int left = client_timeout_ms(cli);
-        address_write(b->host, b->port, address);
+        address_write_wire(b->host, b->port, address);
         query_broker(cli, address, left < ASK_MS ? left : ASK_MS, out);
         if (out->newest > before) {
             memcpy(out->address, address, sizeof out->address);
@@ -190,7 +190,7 @@ int cluster_finalize_run(struct cli *cli)
     int status = EXIT_FAILED;
     struct cluster_level level;
     cli_output(cli);
-    const struct rd_kafka_metadata *m = client_metadata(cli, &status);
+    const struct metadata_response *m = client_metadata(cli, &status);
     if (m != NULL) {
         cluster_level_query(cli, m, &level);
         client_metadata_free(m);

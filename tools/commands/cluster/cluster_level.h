@@ -3,6 +3,7 @@
 #ifndef TOOLS_COMMANDS_CLUSTER_CLUSTER_LEVEL_H
 #define TOOLS_COMMANDS_CLUSTER_CLUSTER_LEVEL_H
 
+#include "schema/metadata.h"
 #include "tools/client/address.h"
 #include "tools/client/client.h"
 
@@ -15,7 +16,7 @@ struct cluster_level {
 };
 /* Queries the brokers that are up. */
 void cluster_level_query(const struct cli *cli,
-                         const struct rd_kafka_metadata *metadata,
+                         const struct metadata_response *metadata,
                          struct cluster_level *out);
 
 extern const char cluster_finalize_more[];

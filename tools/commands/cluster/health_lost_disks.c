@@ -5,28 +5,29 @@
 #include "tools/commands/partition/move_state.h"
 #include "tools/commands/partition/surviving_replicas.h"
 
-static bool needs_empty_brokers(const struct rd_kafka_metadata_partition *p,
+static bool needs_empty_brokers(const struct metadata_response_partition *p,
                                 int32_t node, const json_t *empty)
 {
     bool has_node = false;
     int others = 0;
-    for (int i = 0; i < p->replica_cnt; i++) {
-        has_node |= p->replicas[i] == node;
-        others +=
-            p->replicas[i] != node && !move_state_has(empty, p->replicas[i]);
+    for (int i = 0; i < p->n_replica_nodes; i++) {
+        has_node |= p->replica_nodes[i] == node;
+        others += p->replica_nodes[i] != node &&
+                  !move_state_has(empty, p->replica_nodes[i]);
     }
-    return has_node && disk_loss_of(p->replica_cnt, others) != DISK_LOSS_NONE;
+    return has_node &&
+           disk_loss_of(p->n_replica_nodes, others) != DISK_LOSS_NONE;
 }
 
 bool lost_disk_is_needed(const struct health_check *check, int32_t node,
                          const json_t *empty)
 {
-    const struct rd_kafka_metadata *m = check->metadata;
+    const struct metadata_response *m = check->metadata;
     struct nodes nodes;
     /* For a few seconds after `cluster force-recover`, the cluster counts the
      * replicas of empty brokers as in sync. */
-    for (int t = 0; t < m->topic_cnt; t++) {
-        for (int i = 0; i < m->topics[t].partition_cnt; i++) {
+    for (int t = 0; t < m->n_topics; t++) {
+        for (int i = 0; i < m->topics[t].n_partitions; i++) {
             if (needs_empty_brokers(&m->topics[t].partitions[i], node, empty)) {
                 return true;
             }
@@ -44,18 +45,19 @@ bool lost_disk_is_needed(const struct health_check *check, int32_t node,
 
 /* The partitions without an in-sync majority. Metadata can still name a leader
  * for them. */
-static json_t *suspects(const struct rd_kafka_metadata *m)
+static json_t *suspects(const struct metadata_response *m)
 {
     json_t *rows = json_array();
-    for (int t = 0; t < m->topic_cnt; t++) {
-        for (int i = 0; i < m->topics[t].partition_cnt; i++) {
-            const struct rd_kafka_metadata_partition *p =
+    for (int t = 0; t < m->n_topics; t++) {
+        for (int i = 0; i < m->topics[t].n_partitions; i++) {
+            const struct metadata_response_partition *p =
                 &m->topics[t].partitions[i];
-            if (p->leader < 0 || 2 * p->isr_cnt <= p->replica_cnt) {
+            if (p->leader_id < 0 || 2 * p->n_isr_nodes <= p->n_replica_nodes) {
                 json_array_append_new(
                     rows,
-                    json_pack("{s:s, s:i, s:i}", "topic", m->topics[t].topic,
-                              "partition", p->id, "replicas", p->replica_cnt));
+                    json_pack("{s:s, s:i, s:i}", "topic", m->topics[t].name.p,
+                              "partition", p->partition_index, "replicas",
+                              p->n_replica_nodes));
             }
         }
     }

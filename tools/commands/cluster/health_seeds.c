@@ -21,12 +21,12 @@ static bool has_value(const struct target *t, const char *key,
 
 void seeds_check_health(const struct health_check *check)
 {
-    if (check->metadata->broker_cnt != 1) {
+    if (check->metadata->n_brokers != 1) {
         return;
     }
-    const struct rd_kafka_metadata_broker *broker = check->metadata->brokers;
-    struct target t = {.cli = check->cli, .node = broker->id};
-    address_write(broker->host, broker->port, t.address);
+    const struct metadata_response_broker *broker = check->metadata->brokers;
+    struct target t = {.cli = check->cli, .node = broker->node_id};
+    address_write_wire(broker->host, broker->port, t.address);
     struct wire_str zookeeper;
     (void)nodes_query_own_key(t.cli, t.address, t.node, "zookeeper.connect",
                               &zookeeper);

@@ -5,13 +5,13 @@
 #define TOOLS_COMMANDS_CLUSTER_HEALTH_WARNINGS_H
 
 #include <jansson.h>
-#include <librdkafka/rdkafka.h>
 
+#include "schema/metadata.h"
 #include "tools/cli/cli.h"
 
 struct health_check {
     const struct cli *cli;
-    const struct rd_kafka_metadata *metadata; /* of all topics */
+    const struct metadata_response *metadata; /* of all topics */
     int timeout_ms;                           /* for one request */
     json_t *warnings;                         /* array of strings */
 };

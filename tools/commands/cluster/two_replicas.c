@@ -41,12 +41,12 @@ static const char *describe(struct found *found)
 void two_replicas_check_health(const struct health_check *check)
 {
     struct found found = {0};
-    for (int t = 0; t < check->metadata->topic_cnt; t++) {
-        const struct rd_kafka_metadata_topic *topic =
+    for (int t = 0; t < check->metadata->n_topics; t++) {
+        const struct metadata_response_topic *topic =
             &check->metadata->topics[t];
-        for (int i = 0; i < topic->partition_cnt; i++) {
-            if (topic->partitions[i].replica_cnt == 2) {
-                add(&found, wire_str_of(topic->topic), topic->partitions[i].id);
+        for (int i = 0; i < topic->n_partitions; i++) {
+            if (topic->partitions[i].n_replica_nodes == 2) {
+                add(&found, topic->name, topic->partitions[i].partition_index);
             }
         }
     }

@@ -5,17 +5,17 @@
 #define TOOLS_COMMANDS_CLUSTER_UNREACHABLE_BROKERS_H
 
 #include <jansson.h>
-#include <librdkafka/rdkafka.h>
 
+#include "schema/metadata.h"
 #include "tools/cli/cli.h"
 
 /* If no controller responds, removes the unreachable brokers from the leaders
  * and ISRs in `m`. A partition that is left without a majority loses its leader
  * too. Returns the ids of the unreachable brokers. */
 json_t *unreachable_brokers_remove(const struct cli *cli,
-                                   const struct rd_kafka_metadata *m);
+                                   const struct metadata_response *m);
 /* As unreachable_brokers_remove, and warns if any broker is unreachable. */
 json_t *unreachable_brokers_report(const struct cli *cli,
-                                   const struct rd_kafka_metadata *m);
+                                   const struct metadata_response *m);
 
 #endif

@@ -146,11 +146,11 @@ static struct resource given_resource(const struct cli *cli)
 static int find_broker(const struct cli *cli, struct resource *r)
 {
     int status;
-    const struct rd_kafka_metadata *m = client_metadata(cli, &status);
-    for (int i = 0; m != NULL && i < m->broker_cnt; i++) {
-        const struct rd_kafka_metadata_broker *b = &m->brokers[i];
-        if (b->id == atoi(r->name)) {
-            address_write(b->host, b->port, r->addresses);
+    const struct metadata_response *m = client_metadata(cli, &status);
+    for (int i = 0; m != NULL && i < m->n_brokers; i++) {
+        const struct metadata_response_broker *b = &m->brokers[i];
+        if (b->node_id == atoi(r->name)) {
+            address_write_wire(b->host, b->port, r->addresses);
         }
     }
     if (m != NULL && r->addresses[0] == '\0') {

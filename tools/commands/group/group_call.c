@@ -16,11 +16,10 @@
 
 #define LIST_VERSION 4 /* the first version with group states */
 
-static bool has_members(rd_kafka_resp_err_t err)
+static bool has_members(int16_t err)
 {
-    return err == RD_KAFKA_RESP_ERR_UNKNOWN_MEMBER_ID ||
-           err == RD_KAFKA_RESP_ERR_NON_EMPTY_GROUP ||
-           err == RD_KAFKA_RESP_ERR_GROUP_SUBSCRIBED_TO_TOPIC;
+    return err == KAFKA_UNKNOWN_MEMBER_ID || err == KAFKA_NON_EMPTY_GROUP ||
+           err == KAFKA_GROUP_SUBSCRIBED_TO_TOPIC;
 }
 
 int group_call_fail(const struct cli *cli, const char *group, int16_t api,
@@ -36,7 +35,7 @@ int group_call_fail(const struct cli *cli, const char *group, int16_t api,
         snprintf(what, sizeof what, "group %.250s", group);
         return change_timed_out(cli, what);
     }
-    if (error == RD_KAFKA_RESP_ERR_GROUP_ID_NOT_FOUND) {
+    if (error == KAFKA_GROUP_ID_NOT_FOUND) {
         return client_no_group(cli, group);
     }
     if (has_members(error)) {
@@ -74,14 +73,14 @@ int group_delete(const struct cli *cli, const char *group)
     return gone ? EXIT_DONE : group_call_fail(cli, group, call.api, call.error);
 }
 
-void group_set_error(rd_kafka_topic_partition_list_t *list,
-                     struct wire_str topic, int32_t partition, int16_t error)
+void group_set_error(struct offset_list *list, struct wire_str topic,
+                     int32_t partition, int16_t error)
 {
-    for (int i = 0; error != KAFKA_NONE && i < list->cnt; i++) {
-        rd_kafka_topic_partition_t *p = &list->elems[i];
+    for (int i = 0; error != KAFKA_NONE && i < list->n; i++) {
+        struct partition_offset *p = &list->items[i];
         if ((partition < 0 || p->partition == partition) &&
             wire_str_is(topic, p->topic)) {
-            p->err = error;
+            p->error = error;
         }
     }
 }
@@ -106,7 +105,7 @@ static int16_t offset_commit_error(const void *response)
 }
 
 int group_commit(const struct cli *cli, const char *group,
-                 rd_kafka_topic_partition_list_t *list)
+                 struct offset_list *list)
 {
     struct arena a = {0};
     struct offset_commit_request in = {
@@ -114,22 +113,19 @@ int group_commit(const struct cli *cli, const char *group,
         .generation_id_or_member_epoch = -1,
         .group_instance_id = WIRE_NULL_STR,
         .retention_time_ms = -1,
-        .topics = arena_array(&a, (size_t)list->cnt, sizeof *in.topics)};
+        .topics = arena_array(&a, (size_t)list->n, sizeof *in.topics)};
     struct offset_commit_request_partition *all =
-        arena_array(&a, (size_t)list->cnt, sizeof *all);
-    rd_kafka_topic_partition_list_sort(list, NULL, NULL);
-    for (int i = 0; i < list->cnt; i++) {
-        const rd_kafka_topic_partition_t *p = &list->elems[i];
-        if (share_offsets_starts_topic(list, i)) {
+        arena_array(&a, (size_t)list->n, sizeof *all);
+    offset_list_sort(list);
+    for (int i = 0; i < list->n; i++) {
+        const struct partition_offset *p = &list->items[i];
+        if (offset_list_starts_topic(list, i)) {
             in.topics[in.n_topics].name = wire_str_of(p->topic);
             in.topics[in.n_topics++].partitions = &all[i];
         }
         in.topics[in.n_topics - 1].n_partitions++;
         all[i] = (struct offset_commit_request_partition){
-            p->partition,
-            p->offset,
-            -1,
-            {p->metadata, (int32_t)p->metadata_size}};
+            p->partition, p->offset, -1, p->metadata};
     }
     struct offset_commit_response out;
     struct coordinator_call call = {.name = group,
@@ -164,18 +160,18 @@ static int16_t offset_delete_error(const void *response)
 }
 
 int group_delete_offsets(const struct cli *cli, const char *group,
-                         rd_kafka_topic_partition_list_t *list)
+                         struct offset_list *list)
 {
     struct arena a = {0};
     struct offset_delete_request in = {
         .group_id = wire_str_of(group),
-        .topics = arena_array(&a, (size_t)list->cnt, sizeof *in.topics)};
+        .topics = arena_array(&a, (size_t)list->n, sizeof *in.topics)};
     struct offset_delete_request_partition *all =
-        arena_array(&a, (size_t)list->cnt, sizeof *all);
-    rd_kafka_topic_partition_list_sort(list, NULL, NULL);
-    for (int i = 0; i < list->cnt; i++) {
-        const rd_kafka_topic_partition_t *p = &list->elems[i];
-        if (share_offsets_starts_topic(list, i)) {
+        arena_array(&a, (size_t)list->n, sizeof *all);
+    offset_list_sort(list);
+    for (int i = 0; i < list->n; i++) {
+        const struct partition_offset *p = &list->items[i];
+        if (offset_list_starts_topic(list, i)) {
             in.topics[in.n_topics].name = wire_str_of(p->topic);
             in.topics[in.n_topics++].partitions = &all[i];
         }
@@ -244,8 +240,8 @@ json_t *group_call_list(const struct cli *cli, struct gather *g, int *status)
     return gather(cli, g, status);
 }
 
-rd_kafka_topic_partition_list_t *group_committed(const struct cli *cli,
-                                                 const char *group, int *status)
+struct offset_list *group_committed(const struct cli *cli, const char *group,
+                                    int *status)
 {
     const struct offset_fetch_request in = {.group_id = wire_str_of(group),
                                             .n_topics = -1};
@@ -260,8 +256,7 @@ rd_kafka_topic_partition_list_t *group_committed(const struct cli *cli,
     if (*status != EXIT_DONE) {
         return NULL;
     }
-    rd_kafka_topic_partition_list_t *list =
-        rd_kafka_topic_partition_list_new(0);
+    struct offset_list *list = offset_list_new();
     for (int t = 0; t < out.n_topics; t++) {
         char topic[256];
         snprintf(topic, sizeof topic, "%.*s", (int)out.topics[t].name.n,
@@ -269,21 +264,19 @@ rd_kafka_topic_partition_list_t *group_committed(const struct cli *cli,
         for (int i = 0; i < out.topics[t].n_partitions; i++) {
             const struct offset_fetch_response_partition *r =
                 &out.topics[t].partitions[i];
-            rd_kafka_topic_partition_t *p = rd_kafka_topic_partition_list_add(
-                list, topic, r->partition_index);
+            struct partition_offset *p =
+                offset_list_add(list, topic, r->partition_index);
             p->offset =
                 r->committed_offset < 0 ? p->offset : r->committed_offset;
-            p->err = r->error_code;
-            /* rd_kafka_topic_partition_list_destroy frees the copy of the
-             * metadata. */
+            p->error = r->error_code;
             if (r->metadata.n > 0) {
-                p->metadata_size = (size_t)r->metadata.n;
                 p->metadata =
-                    memcpy(rd_kafka_mem_malloc(NULL, p->metadata_size),
-                           r->metadata.p, p->metadata_size);
+                    (struct wire_str){arena_copy(&list->arena, r->metadata.p,
+                                                 (size_t)r->metadata.n),
+                                      r->metadata.n};
             }
         }
     }
-    rd_kafka_topic_partition_list_sort(list, NULL, NULL);
+    offset_list_sort(list);
     return list;
 }

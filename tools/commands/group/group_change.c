@@ -16,8 +16,8 @@
 
 /* The committed offsets, or a share group's start offsets, as group_committed.
  */
-static rd_kafka_topic_partition_list_t *current_offsets(const struct cli *cli,
-                                                        bool share, int *status)
+static struct offset_list *current_offsets(const struct cli *cli, bool share,
+                                           int *status)
 {
     const char *group = cli_argument(cli, 0);
     return share ? share_offsets_list(cli, group, status)
@@ -141,8 +141,8 @@ const char group_delete_offsets_more[] =
     "  flotilla group delete-offsets billing --topic orders --dry-run\n"
     "  flotilla group delete-offsets billing --topic orders -p 3 --yes\n";
 
-static bool is_wanted(const struct cli *cli,
-                      const rd_kafka_topic_partition_t *p, const char *topic)
+static bool is_wanted(const struct cli *cli, const struct partition_offset *p,
+                      const char *topic)
 {
     return strcmp(p->topic, topic) == 0 &&
            where_has_partition(cli, p->partition);
@@ -150,44 +150,41 @@ static bool is_wanted(const struct cli *cli,
 
 /* Of what the group has committed all that is named. NULL: *status, a sentence
  * was printed. */
-static rd_kafka_topic_partition_list_t *committed_there(const struct cli *cli,
-                                                        bool share, int *status)
+static struct offset_list *committed_there(const struct cli *cli, bool share,
+                                           int *status)
 {
     const char *group = cli_argument(cli, 0);
     const char *topic;
-    rd_kafka_topic_partition_list_t *all = current_offsets(cli, share, status);
-    rd_kafka_topic_partition_list_t *list =
-        all != NULL ? rd_kafka_topic_partition_list_new(0) : NULL;
+    struct offset_list *all = current_offsets(cli, share, status);
+    struct offset_list *list = all != NULL ? offset_list_new() : NULL;
     for (int i = 0;
          list != NULL && (topic = cli_value_at(cli, "topic", i)) != NULL; i++) {
-        int before = list->cnt;
-        for (int k = 0; k < all->cnt; k++) {
-            const rd_kafka_topic_partition_t *p = &all->elems[k];
+        int before = list->n;
+        for (int k = 0; k < all->n; k++) {
+            const struct partition_offset *p = &all->items[k];
             if (is_wanted(cli, p, topic)) {
-                rd_kafka_topic_partition_list_add(list, p->topic, p->partition)
-                    ->offset = p->offset;
+                offset_list_add(list, p->topic, p->partition)->offset =
+                    p->offset;
             }
         }
-        if (list->cnt == before) {
+        if (list->n == before) {
             *status = cli_fail(
                 cli, EXIT_NOT_FOUND,
                 "Group %s has no committed offsets in the selected partitions "
                 "of %s. Run `flotilla group describe %s` to see its offsets.",
                 group, topic, group);
-            rd_kafka_topic_partition_list_destroy(list);
+            offset_list_free(list);
             list = NULL;
         }
     }
-    if (all != NULL) {
-        rd_kafka_topic_partition_list_destroy(all);
-    }
+    offset_list_free(all);
     return list;
 }
 
 /* What became of each in the list. */
 static int print_offsets_deleted(const struct cli *cli,
                                  const struct risk_preview *preview,
-                                 const rd_kafka_topic_partition_list_t *list)
+                                 const struct offset_list *list)
 {
     static const struct output_column columns[] = {
         {"TOPIC", "topic", false, false},
@@ -198,14 +195,14 @@ static int print_offsets_deleted(const struct cli *cli,
     json_t *rows = json_array();
     int status = EXIT_DONE;
     int failed = 0;
-    for (int i = 0; i < list->cnt; i++) {
-        const rd_kafka_topic_partition_t *p = &list->elems[i];
-        if (p->err != RD_KAFKA_RESP_ERR_NO_ERROR) {
+    for (int i = 0; i < list->n; i++) {
+        const struct partition_offset *p = &list->items[i];
+        if (p->error != KAFKA_NONE) {
             char what[300];
             snprintf(what, sizeof what,
                      "The offset of %.200s/%d was not deleted", p->topic,
                      (int)p->partition);
-            status = client_fail(cli, p->err, what, NULL);
+            status = client_fail(cli, p->error, what, NULL);
             failed++;
             continue;
         }
@@ -219,7 +216,7 @@ static int print_offsets_deleted(const struct cli *cli,
     }
     output_rows_or(cli, rows, columns, "");
     json_decref(rows);
-    return failed > 0 && failed < list->cnt ? EXIT_PARTLY : status;
+    return failed > 0 && failed < list->n ? EXIT_PARTLY : status;
 }
 
 static int delete_offsets(const struct cli *cli,
@@ -236,8 +233,7 @@ static int delete_offsets(const struct cli *cli,
                         "offsets are deleted by topic. Omit --partition.",
                         cli_argument(cli, 0));
     }
-    rd_kafka_topic_partition_list_t *list =
-        committed_there(cli, share, &status);
+    struct offset_list *list = committed_there(cli, share, &status);
     if (list == NULL) {
         return status;
     }
@@ -252,7 +248,7 @@ static int delete_offsets(const struct cli *cli,
     if (status == EXIT_DONE) {
         status = print_offsets_deleted(cli, preview, list);
     }
-    rd_kafka_topic_partition_list_destroy(list);
+    offset_list_free(list);
     return status;
 }
 
@@ -260,15 +256,14 @@ static void show_risks_of_deletion(const struct cli *cli,
                                    struct risk_preview *preview)
 {
     const char *topic;
-    rd_kafka_topic_partition_list_t *list =
-        rd_kafka_topic_partition_list_new(0);
+    struct offset_list *list = offset_list_new();
     for (int i = 0; (topic = cli_value_at(cli, "topic", i)) != NULL; i++) {
-        rd_kafka_topic_partition_list_add(list, topic, -1)->offset = -1;
+        offset_list_add(list, topic, -1)->offset = -1;
     }
     risks_limit(
         preview,
         risks_add(preview, PREVIEW_DELETE_OFFSETS, cli_argument(cli, 0)), list);
-    rd_kafka_topic_partition_list_destroy(list);
+    offset_list_free(list);
     risks_show(cli, preview);
 }
 
@@ -322,45 +317,31 @@ const char group_reset_offsets_more[] = WHERE_TIMES WHERE_OFFSETS
     "  flotilla group reset-offsets billing --to beginning --dry-run\n"
     "  flotilla group reset-offsets billing --topic orders --shift-by -100\n";
 
-/* As the client library sorts them. */
-static int compare_partitions(const void *a, const void *b)
-{
-    const rd_kafka_topic_partition_t *x = a, *y = b;
-    int topics = strcmp(x->topic, y->topic);
-    return topics != 0
-               ? topics
-               : (x->partition > y->partition) - (x->partition < y->partition);
-}
-
 /* The list is sorted. */
-static int64_t committed_at(const rd_kafka_topic_partition_list_t *list,
-                            const rd_kafka_topic_partition_t *p)
+static int64_t committed_at(const struct offset_list *list,
+                            const struct partition_offset *p)
 {
-    const rd_kafka_topic_partition_t *found =
-        list->cnt == 0 ? NULL
-                       : bsearch(p, list->elems, (size_t)list->cnt, sizeof *p,
-                                 compare_partitions);
+    const struct partition_offset *found =
+        offset_list_find(list, p->topic, p->partition);
     return found == NULL ? -1 : found->offset;
 }
 
-static int shift(const struct cli *cli,
-                 const rd_kafka_topic_partition_list_t *before,
-                 rd_kafka_topic_partition_list_t *list)
+static int shift(const struct cli *cli, const struct offset_list *before,
+                 struct offset_list *list)
 {
     int64_t by = cli_number(cli, "shift-by", 0, INT64_MIN, INT64_MAX);
     int uncommitted = 0;
-    rd_kafka_topic_partition_list_t *highs =
-        rd_kafka_topic_partition_list_copy(list);
-    int status =
-        where_resolve(cli, NULL, (struct where){.kind = WHERE_BEGINNING}, list);
+    struct offset_list *highs = offset_list_copy(list);
+    int status = where_resolve(cli, WHERE_UNCOMMITTED,
+                               (struct where){.kind = WHERE_BEGINNING}, list);
     if (status == EXIT_DONE) {
-        status =
-            where_resolve(cli, NULL, (struct where){.kind = WHERE_END}, highs);
+        status = where_resolve(cli, WHERE_UNCOMMITTED,
+                               (struct where){.kind = WHERE_END}, highs);
     }
-    for (int i = 0; i < list->cnt; i++) {
-        rd_kafka_topic_partition_t *p = &list->elems[i];
+    for (int i = 0; i < list->n; i++) {
+        struct partition_offset *p = &list->items[i];
         int64_t low = p->offset;
-        int64_t high = highs->elems[i].offset;
+        int64_t high = highs->items[i].offset;
         int64_t at = committed_at(before, p);
         int64_t to = at < 0 ? 0 : by > high - at ? high : at + by;
         p->offset = to < low ? low : to;
@@ -373,14 +354,14 @@ static int shift(const struct cli *cli,
                  "--partition to exclude such partitions.",
                  uncommitted, uncommitted == 1 ? "" : "s");
     }
-    rd_kafka_topic_partition_list_destroy(highs);
+    offset_list_free(highs);
     return status;
 }
 
 static int print_reset(const struct cli *cli,
                        const struct risk_preview *preview,
-                       const rd_kafka_topic_partition_list_t *before,
-                       const rd_kafka_topic_partition_list_t *after)
+                       const struct offset_list *before,
+                       const struct offset_list *after)
 {
     static const struct output_column columns[] = {
         {"TOPIC", "topic", false, false},
@@ -391,14 +372,14 @@ static int print_reset(const struct cli *cli,
     json_t *rows = json_array();
     int status = EXIT_DONE;
     int failed = 0;
-    for (int i = 0; i < after->cnt; i++) {
-        const rd_kafka_topic_partition_t *p = &after->elems[i];
+    for (int i = 0; i < after->n; i++) {
+        const struct partition_offset *p = &after->items[i];
         int64_t was = committed_at(before, p);
-        if (p->err != RD_KAFKA_RESP_ERR_NO_ERROR) {
+        if (p->error != KAFKA_NONE) {
             char what[300];
             snprintf(what, sizeof what, "The offset of %.200s/%d was not reset",
                      p->topic, (int)p->partition);
-            status = client_fail(cli, p->err, what, NULL);
+            status = client_fail(cli, p->error, what, NULL);
             failed++;
             continue;
         }
@@ -412,13 +393,12 @@ static int print_reset(const struct cli *cli,
     }
     output_rows_or(cli, rows, columns, "");
     json_decref(rows);
-    return failed > 0 && failed < after->cnt ? EXIT_PARTLY : status;
+    return failed > 0 && failed < after->n ? EXIT_PARTLY : status;
 }
 
 /* Where it would go is shown also while members are in the way. */
 static int dry_reset(const struct cli *cli, const struct risk_preview *preview,
-                     const rd_kafka_topic_partition_list_t *before,
-                     rd_kafka_topic_partition_list_t *list)
+                     const struct offset_list *before, struct offset_list *list)
 {
     int refused = group_dry_run_offsets(cli, cli_argument(cli, 0), true, list);
     int status = print_reset(cli, preview, before, list);
@@ -427,8 +407,8 @@ static int dry_reset(const struct cli *cli, const struct risk_preview *preview,
 
 static int alter_offsets(const struct cli *cli, bool share,
                          const struct risk_preview *preview,
-                         const rd_kafka_topic_partition_list_t *before,
-                         rd_kafka_topic_partition_list_t *list)
+                         const struct offset_list *before,
+                         struct offset_list *list)
 {
     int status = (share ? share_offsets_alter : group_commit)(
         cli, cli_argument(cli, 0), list);
@@ -444,25 +424,25 @@ static int reset(const struct cli *cli)
         share = true;
         status = membership_check_new_share(cli, cli_argument(cli, 0));
     }
-    rd_kafka_topic_partition_list_t *before =
+    struct offset_list *before =
         status == EXIT_DONE ? current_offsets(cli, share, &status) : NULL;
     if (before == NULL) {
         return status;
     }
     const char *topic = cli_value(cli, "topic", NULL);
-    rd_kafka_topic_partition_list_t *list =
-        topic == NULL ? rd_kafka_topic_partition_list_copy(before)
-                      : where_partitions(cli, topic, &status);
-    if (list != NULL && list->cnt == 0) {
+    struct offset_list *list = topic == NULL
+                                   ? offset_list_copy(before)
+                                   : where_partitions(cli, topic, &status);
+    if (list != NULL && list->n == 0) {
         status = cli_fail(cli, EXIT_NOT_FOUND,
                           "Group %s has no committed offsets at %s. Use "
                           "--topic to choose the topic to set offsets for.",
                           cli_argument(cli, 0), client_addresses(cli));
     } else if (list != NULL) {
-        status =
-            cli_has(cli, "shift-by")
-                ? shift(cli, before, list)
-                : where_resolve(cli, NULL, where_option(cli, "to", ""), list);
+        status = cli_has(cli, "shift-by")
+                     ? shift(cli, before, list)
+                     : where_resolve(cli, WHERE_UNCOMMITTED,
+                                     where_option(cli, "to", ""), list);
         struct risk_preview preview = {0};
         if (status == EXIT_DONE && share) {
             risks_limit(&preview,
@@ -478,10 +458,8 @@ static int reset(const struct cli *cli)
         }
         risks_free(&preview);
     }
-    rd_kafka_topic_partition_list_destroy(before);
-    if (list != NULL) {
-        rd_kafka_topic_partition_list_destroy(list);
-    }
+    offset_list_free(before);
+    offset_list_free(list);
     return status;
 }
 

@@ -20,7 +20,7 @@ struct standing {
     bool members;
     bool unknown; /* the members' subscriptions are unknown */
     /* Partitions to mark if a member subscribes to their topic; or NULL. */
-    rd_kafka_topic_partition_list_t *list;
+    struct offset_list *list;
 };
 
 static void mark_read(struct standing *s, struct wire_str topic)
@@ -160,7 +160,7 @@ static int dry_run_check(const struct cli *cli, const char *group,
                                    group);
     }
     if (s->members && (s->list == NULL || s->unknown ||
-                       s->list->elems->err != RD_KAFKA_RESP_ERR_NO_ERROR)) {
+                       s->list->items->error != KAFKA_NONE)) {
         return cli_fail(cli, EXIT_FAILED,
                         "Group %s would not be %s: it has active members. Stop "
                         "them first; `flotilla group describe %s` lists them.",
@@ -176,18 +176,18 @@ int group_dry_run_delete(const struct cli *cli, const char *group)
 }
 
 int group_dry_run_offsets(const struct cli *cli, const char *group, bool set,
-                          rd_kafka_topic_partition_list_t *list)
+                          struct offset_list *list)
 {
-    struct standing s = {.list = set || list->cnt == 0 ? NULL : list};
+    struct standing s = {.list = set || list->n == 0 ? NULL : list};
     int status =
         dry_run_check(cli, group, set ? ACL_READ : ACL_DELETE, "changed", &s);
     bool reads = true;
-    for (int i = 0; status == EXIT_DONE && i < list->cnt; i++) {
-        rd_kafka_topic_partition_t *p = &list->elems[i];
+    for (int i = 0; status == EXIT_DONE && i < list->n; i++) {
+        struct partition_offset *p = &list->items[i];
         if (i == 0 || strcmp(p->topic, p[-1].topic) != 0) {
             reads = permissions_on_topic(cli, p->topic, ACL_READ);
         }
-        p->err = reads ? p->err : RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED;
+        p->error = reads ? p->error : KAFKA_TOPIC_AUTHORIZATION_FAILED;
     }
     return status;
 }

@@ -4,14 +4,13 @@
 #ifndef TOOLS_COMMANDS_GROUP_GROUP_DRY_RUN_H
 #define TOOLS_COMMANDS_GROUP_GROUP_DRY_RUN_H
 
-#include <librdkafka/rdkafka.h>
-
 #include "tools/cli/cli.h"
+#include "tools/cli/offset_list.h"
 
 int group_dry_run_delete(const struct cli *cli, const char *group);
 /* Checks setting (`set`) or deleting the listed offsets. Errors of single
- * partitions are stored in their `err`. */
+ * partitions are stored in their `error`. */
 int group_dry_run_offsets(const struct cli *cli, const char *group, bool set,
-                          rd_kafka_topic_partition_list_t *list);
+                          struct offset_list *list);
 
 #endif

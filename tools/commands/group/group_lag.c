@@ -88,16 +88,19 @@ static bool has_all_facts(const struct explain_group_response *lags)
     return lags->n_offsets > 0;
 }
 
-static void add_once(rd_kafka_topic_partition_list_t *list, const char *topic,
+static void add_once(struct offset_list *list, const char *topic,
                      int32_t partition)
 {
-    if (!rd_kafka_topic_partition_list_find(list, topic, partition)) {
-        rd_kafka_topic_partition_list_add(list, topic, partition);
+    for (int i = 0; i < list->n; i++) {
+        if (list->items[i].partition == partition &&
+            strcmp(list->items[i].topic, topic) == 0) {
+            return;
+        }
     }
+    offset_list_add(list, topic, partition);
 }
 
-static void add_uncommitted(struct report *r,
-                            rd_kafka_topic_partition_list_t *list)
+static void add_uncommitted(struct report *r, struct offset_list *list)
 {
     const char *name;
     json_t *member;
@@ -124,16 +127,16 @@ static void add_uncommitted(struct report *r,
 static int collect(struct report *r)
 {
     int status;
-    rd_kafka_topic_partition_list_t *list =
+    struct offset_list *list =
         group_committed(r->cli, cli_argument(r->cli, 0), &status);
     if (list == NULL) {
         return status;
     }
     add_uncommitted(r, list);
     (void)explain_group_complete(&r->lags, 0, NULL); /* sorts the rows */
-    offset *rows = arena_array(&r->arena, (size_t)list->cnt + 1, sizeof *rows);
-    const rd_kafka_topic_partition_t *p = list->elems;
-    for (int i = 0; i < list->cnt; i++) {
+    offset *rows = arena_array(&r->arena, (size_t)list->n + 1, sizeof *rows);
+    const struct partition_offset *p = list->items;
+    for (int i = 0; i < list->n; i++) {
         struct wire_str topic =
             wire_str_of(arena_strdup(&r->arena, p[i].topic));
         rows[i] = *explain_group_find(&r->lags, topic, p[i].partition);
@@ -142,16 +145,16 @@ static int collect(struct report *r)
         rows[i].offset = p[i].offset;
         rows[i].state = WIRE_NULL_STR;
     }
-    (void)where_ask(r->cli, NULL, RD_KAFKA_OFFSET_BEGINNING, list, false);
-    for (int i = 0; i < list->cnt; i++) {
-        rows[i].start = p[i].err ? -1 : p[i].offset;
+    (void)where_ask(r->cli, WHERE_UNCOMMITTED, WHERE_EARLIEST, list, false);
+    for (int i = 0; i < list->n; i++) {
+        rows[i].start = p[i].error ? -1 : p[i].offset;
     }
-    (void)where_ask(r->cli, NULL, RD_KAFKA_OFFSET_END, list, false);
-    for (offset *o = rows; o < rows + list->cnt; o++, p++) {
+    (void)where_ask(r->cli, WHERE_UNCOMMITTED, WHERE_LATEST, list, false);
+    for (offset *o = rows; o < rows + list->n; o++, p++) {
         const json_t *owner = owner_of(r, o);
-        o->end = p->err || o->start < 0 ? -1
-                 : p->offset > o->end   ? p->offset
-                                        : o->end;
+        o->end = p->error || o->start < 0 ? -1
+                 : p->offset > o->end     ? p->offset
+                                          : o->end;
         const json_t *t = r->explain && o->offset < o->end
                               ? open_transaction(r, o, o->offset)
                               : NULL;
@@ -159,8 +162,8 @@ static int collect(struct report *r)
         o->silent_ms = owner != NULL ? 1000 * row_integer(owner, "silent") : -1;
     }
     r->lags.offsets = rows;
-    r->lags.n_offsets = list->cnt;
-    rd_kafka_topic_partition_list_destroy(list);
+    r->lags.n_offsets = list->n;
+    offset_list_free(list);
     return EXIT_DONE;
 }
 

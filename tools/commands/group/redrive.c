@@ -85,51 +85,49 @@ static void warn_of_order(const struct run *r)
     risks_free(&preview);
 }
 
-static int find_starts(const struct run *r,
-                       rd_kafka_topic_partition_list_t *starts,
-                       const rd_kafka_topic_partition_list_t *ends)
+static int find_starts(const struct run *r, struct offset_list *starts,
+                       const struct offset_list *ends)
 {
-    int status = where_resolve(
-        r->cli, r->rk, where_option(r->cli, "from", "beginning"), starts);
+    int status =
+        where_resolve(r->cli, WHERE_COMMITTED,
+                      where_option(r->cli, "from", "beginning"), starts);
     if (status != EXIT_DONE || cli_has(r->cli, "from")) {
         return status;
     }
-    rd_kafka_topic_partition_list_t *stored =
+    struct offset_list *stored =
         group_committed(r->cli, r->progress_group, &status);
     if (stored == NULL) {
         return status;
     }
-    for (int i = 0; i < starts->cnt; i++) {
-        rd_kafka_topic_partition_t *p = &starts->elems[i];
-        const rd_kafka_topic_partition_t *s =
-            rd_kafka_topic_partition_list_find(stored, p->topic, p->partition);
+    for (int i = 0; i < starts->n; i++) {
+        struct partition_offset *p = &starts->items[i];
+        const struct partition_offset *s =
+            offset_list_find(stored, p->topic, p->partition);
         p->offset = redrive_resume_offset(p->offset, s != NULL ? s->offset : -1,
-                                          ends->elems[i].offset);
+                                          ends->items[i].offset);
     }
-    rd_kafka_topic_partition_list_destroy(stored);
+    offset_list_free(stored);
     return EXIT_DONE;
 }
 
 /* ---- redriving ----------------------------------------------------------- */
-static int store_progress(const struct run *r,
-                          const rd_kafka_topic_partition_list_t *list)
+static int store_progress(const struct run *r, const struct offset_list *list)
 {
     client_restart_timeout();
     if (cli_has(r->cli, "dry-run")) {
         return EXIT_DONE;
     }
-    rd_kafka_topic_partition_list_t *done =
-        rd_kafka_topic_partition_list_copy(list);
+    struct offset_list *done = offset_list_copy(list);
     int status = group_commit(r->cli, r->progress_group, done);
-    for (int i = 0; i < done->cnt && status == EXIT_DONE; i++) {
-        if (done->elems[i].err != RD_KAFKA_RESP_ERR_NO_ERROR) {
+    for (int i = 0; i < done->n && status == EXIT_DONE; i++) {
+        if (done->items[i].error != KAFKA_NONE) {
             status =
-                client_fail_for(r->cli, done->elems[i].err,
+                client_fail_for(r->cli, done->items[i].error,
                                 "Cannot store the progress in consumer group",
                                 r->progress_group, NULL);
         }
     }
-    rd_kafka_topic_partition_list_destroy(done);
+    offset_list_free(done);
     return status;
 }
 
@@ -141,7 +139,7 @@ static int read_failed(const struct run *r, rd_kafka_resp_err_t err)
 
 /* Advances p->offset until the batch is full or `end` is reached. */
 static int fill_batch(struct run *r, rd_kafka_topic_t *topic,
-                      rd_kafka_topic_partition_t *p, int64_t end)
+                      struct partition_offset *p, int64_t end)
 {
     int status = EXIT_DONE;
     while (status == EXIT_DONE && p->offset < end &&
@@ -168,9 +166,8 @@ static int fill_batch(struct run *r, rd_kafka_topic_t *topic,
 
 /* Redrives the dead letters of `p` up to `end`. `p` is an element of
  * `positions`, which is stored after each batch. */
-static int redrive_partition(struct run *r,
-                             const rd_kafka_topic_partition_list_t *positions,
-                             rd_kafka_topic_partition_t *p, int64_t end)
+static int redrive_partition(struct run *r, const struct offset_list *positions,
+                             struct partition_offset *p, int64_t end)
 {
     rd_kafka_topic_t *topic = rd_kafka_topic_new(r->rk, r->topic, NULL);
     bool started = rd_kafka_consume_start(topic, p->partition, p->offset) == 0;
@@ -194,15 +191,13 @@ static int redrive_partition(struct run *r,
 static int redrive_topic(struct run *r)
 {
     int status;
-    rd_kafka_topic_partition_list_t *at =
-        where_partitions(r->cli, r->topic, &status);
+    struct offset_list *at = where_partitions(r->cli, r->topic, &status);
     if (at == NULL) {
         return status;
     }
-    rd_kafka_topic_partition_list_t *ends =
-        rd_kafka_topic_partition_list_copy(at);
-    status =
-        where_resolve(r->cli, r->rk, (struct where){.kind = WHERE_END}, ends);
+    struct offset_list *ends = offset_list_copy(at);
+    status = where_resolve(r->cli, WHERE_COMMITTED,
+                           (struct where){.kind = WHERE_END}, ends);
     if (status == EXIT_DONE) {
         status = find_starts(r, at, ends);
     }
@@ -213,14 +208,14 @@ static int redrive_topic(struct run *r)
                 ? group_dry_run_offsets(r->cli, r->progress_group, true, at)
                 : store_progress(r, at);
     }
-    for (int i = 0; status == EXIT_DONE && i < at->cnt; i++) {
-        if (at->elems[i].offset < ends->elems[i].offset) {
+    for (int i = 0; status == EXIT_DONE && i < at->n; i++) {
+        if (at->items[i].offset < ends->items[i].offset) {
             status =
-                redrive_partition(r, at, &at->elems[i], ends->elems[i].offset);
+                redrive_partition(r, at, &at->items[i], ends->items[i].offset);
         }
     }
-    rd_kafka_topic_partition_list_destroy(at);
-    rd_kafka_topic_partition_list_destroy(ends);
+    offset_list_free(at);
+    offset_list_free(ends);
     return status;
 }
 

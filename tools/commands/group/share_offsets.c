@@ -1,6 +1,6 @@
 #include "tools/commands/group/share_offsets.h"
 
-#include <string.h>
+#include <stdio.h>
 
 #include "base/kafka_error.h"
 #include "schema/alter_share_group_offsets.h"
@@ -8,13 +8,6 @@
 #include "schema/describe_share_group_offsets.h"
 #include "tools/client/request.h"
 #include "tools/commands/group/group_call.h"
-
-bool share_offsets_starts_topic(const rd_kafka_topic_partition_list_t *list,
-                                int i)
-{
-    return i == 0 ||
-           strcmp(list->elems[i].topic, list->elems[i - 1].topic) != 0;
-}
 
 /* ---- reading ------------------------------------------------------------- */
 static int16_t group_error(const void *response)
@@ -42,9 +35,10 @@ static int16_t any_error(const void *response)
                : error;
 }
 
-static rd_kafka_topic_partition_list_t *list_offsets(
-    const struct cli *cli, const char *group, int16_t (*error_of)(const void *),
-    int *status)
+static struct offset_list *list_offsets(const struct cli *cli,
+                                        const char *group,
+                                        int16_t (*error_of)(const void *),
+                                        int *status)
 {
     struct describe_share_group_offsets_request_group all = {
         .group_id = wire_str_of(group), .n_topics = -1};
@@ -60,8 +54,7 @@ static rd_kafka_topic_partition_list_t *list_offsets(
     if (*status != EXIT_DONE) {
         return NULL;
     }
-    rd_kafka_topic_partition_list_t *list =
-        rd_kafka_topic_partition_list_new(1);
+    struct offset_list *list = offset_list_new();
     for (int i = 0; i < r.groups->n_topics; i++) {
         const struct describe_share_group_offsets_response_topic *t =
             &r.groups->topics[i];
@@ -69,26 +62,24 @@ static rd_kafka_topic_partition_list_t *list_offsets(
         snprintf(topic, sizeof topic, "%.*s", (int)t->topic_name.n,
                  t->topic_name.p);
         for (int k = 0; k < t->n_partitions; k++) {
-            rd_kafka_topic_partition_t *p = rd_kafka_topic_partition_list_add(
-                list, topic, t->partitions[k].partition_index);
+            struct partition_offset *p =
+                offset_list_add(list, topic, t->partitions[k].partition_index);
             p->offset = t->partitions[k].start_offset;
-            p->err = t->partitions[k].error_code;
+            p->error = t->partitions[k].error_code;
         }
     }
-    rd_kafka_topic_partition_list_sort(list, NULL, NULL);
+    offset_list_sort(list);
     return list;
 }
 
-rd_kafka_topic_partition_list_t *share_offsets_partial(const struct cli *cli,
-                                                       const char *group,
-                                                       int *status)
+struct offset_list *share_offsets_partial(const struct cli *cli,
+                                          const char *group, int *status)
 {
     return list_offsets(cli, group, group_error, status);
 }
 
-rd_kafka_topic_partition_list_t *share_offsets_list(const struct cli *cli,
-                                                    const char *group,
-                                                    int *status)
+struct offset_list *share_offsets_list(const struct cli *cli, const char *group,
+                                       int *status)
 {
     return list_offsets(cli, group, any_error, status);
 }
@@ -96,24 +87,24 @@ rd_kafka_topic_partition_list_t *share_offsets_list(const struct cli *cli,
 /* ---- changing ------------------------------------------------------------ */
 
 int share_offsets_alter(const struct cli *cli, const char *group,
-                        rd_kafka_topic_partition_list_t *list)
+                        struct offset_list *list)
 {
     struct arena a = {0};
     struct alter_share_group_offsets_request in = {
         .group_id = wire_str_of(group),
-        .topics = arena_array(&a, (size_t)list->cnt, sizeof *in.topics)};
+        .topics = arena_array(&a, (size_t)list->n, sizeof *in.topics)};
     struct alter_share_group_offsets_request_partition *starts =
-        arena_array(&a, (size_t)list->cnt, sizeof *starts);
-    rd_kafka_topic_partition_list_sort(list, NULL, NULL);
-    for (int i = 0; i < list->cnt; i++) {
-        if (share_offsets_starts_topic(list, i)) {
+        arena_array(&a, (size_t)list->n, sizeof *starts);
+    offset_list_sort(list);
+    for (int i = 0; i < list->n; i++) {
+        if (offset_list_starts_topic(list, i)) {
             in.topics[in.n_topics].topic_name =
-                wire_str_of(list->elems[i].topic);
+                wire_str_of(list->items[i].topic);
             in.topics[in.n_topics++].partitions = &starts[i];
         }
         in.topics[in.n_topics - 1].n_partitions++;
-        starts[i].partition_index = list->elems[i].partition;
-        starts[i].start_offset = list->elems[i].offset;
+        starts[i].partition_index = list->items[i].partition;
+        starts[i].start_offset = list->items[i].offset;
     }
     struct alter_share_group_offsets_response r = {0};
     struct coordinator_call call = {.name = group,
@@ -135,17 +126,17 @@ int share_offsets_alter(const struct cli *cli, const char *group,
 }
 
 int share_offsets_delete(const struct cli *cli, const char *group,
-                         rd_kafka_topic_partition_list_t *list)
+                         struct offset_list *list)
 {
     struct arena a = {0};
     struct delete_share_group_offsets_request in = {
         .group_id = wire_str_of(group),
-        .topics = arena_array(&a, (size_t)list->cnt, sizeof *in.topics)};
-    rd_kafka_topic_partition_list_sort(list, NULL, NULL);
-    for (int i = 0; i < list->cnt; i++) {
-        if (share_offsets_starts_topic(list, i)) {
+        .topics = arena_array(&a, (size_t)list->n, sizeof *in.topics)};
+    offset_list_sort(list);
+    for (int i = 0; i < list->n; i++) {
+        if (offset_list_starts_topic(list, i)) {
             in.topics[in.n_topics++].topic_name =
-                wire_str_of(list->elems[i].topic);
+                wire_str_of(list->items[i].topic);
         }
     }
     struct delete_share_group_offsets_response r = {0};

@@ -4,26 +4,21 @@
 #ifndef TOOLS_COMMANDS_GROUP_SHARE_OFFSETS_H
 #define TOOLS_COMMANDS_GROUP_SHARE_OFFSETS_H
 
+#include "tools/cli/offset_list.h"
 #include "tools/client/client.h"
 
 /* Returns the group's partitions, sorted; an unknown offset is -1. On failure,
  * sets *status and returns NULL. */
-rd_kafka_topic_partition_list_t *share_offsets_partial(const struct cli *cli,
-                                                       const char *group,
-                                                       int *status);
+struct offset_list *share_offsets_partial(const struct cli *cli,
+                                          const char *group, int *status);
 /* As share_offsets_partial, but fails unless every leader responds within
  * --wait. */
-rd_kafka_topic_partition_list_t *share_offsets_list(const struct cli *cli,
-                                                    const char *group,
-                                                    int *status);
+struct offset_list *share_offsets_list(const struct cli *cli, const char *group,
+                                       int *status);
 /* Both functions sort the list. A deletion applies to whole topics. */
 int share_offsets_alter(const struct cli *cli, const char *group,
-                        rd_kafka_topic_partition_list_t *list);
+                        struct offset_list *list);
 int share_offsets_delete(const struct cli *cli, const char *group,
-                         rd_kafka_topic_partition_list_t *list);
-
-/* Whether element `i` of a sorted list is the first of its topic. */
-bool share_offsets_starts_topic(const rd_kafka_topic_partition_list_t *list,
-                                int i);
+                         struct offset_list *list);
 
 #endif

@@ -44,21 +44,20 @@ bool share_report_add(const struct cli *cli, json_t *group, int64_t stuck_ms,
                       int *status)
 {
     const char *name = cli_argument(cli, 0);
-    rd_kafka_topic_partition_list_t *list =
-        share_offsets_partial(cli, name, status);
+    struct offset_list *list = share_offsets_partial(cli, name, status);
     if (list == NULL) {
         return false;
     }
     struct arena a = {0};
     struct describe_share_state_request in = {
         .group_id = wire_str_of(name),
-        .topics = arena_array(&a, (size_t)list->cnt, sizeof *in.topics),
-        .members = arena_array(&a, (size_t)list->cnt, sizeof *in.members),
+        .topics = arena_array(&a, (size_t)list->n, sizeof *in.topics),
+        .members = arena_array(&a, (size_t)list->n, sizeof *in.members),
         .stuck_ms = stuck_ms};
     json_t *counts = count_members(group);
-    for (int i = 0; i < list->cnt; i++) {
-        const rd_kafka_topic_partition_t *p = &list->elems[i];
-        in.n_members = in.n_topics += share_offsets_starts_topic(list, i);
+    for (int i = 0; i < list->n; i++) {
+        const struct partition_offset *p = &list->items[i];
+        in.n_members = in.n_topics += offset_list_starts_topic(list, i);
         int t = in.n_topics - 1;
         in.topics[t] = wire_str_of(p->topic);
         in.members[t] =
@@ -66,7 +65,7 @@ bool share_report_add(const struct cli *cli, json_t *group, int64_t stuck_ms,
     }
     json_t *rows = share_state_rows(cli, &in, status);
     arena_free(&a);
-    rd_kafka_topic_partition_list_destroy(list);
+    offset_list_free(list);
     int n_unknown = 0;
     for (size_t i = 0; i < json_array_size(rows); i++) {
         json_t *row = json_array_get(rows, i);

@@ -10,7 +10,7 @@
 /* Returns the "topic/partition" names that exist. An input topic may have fewer
  * partitions than there are tasks. */
 static json_t *existing_partitions(const json_t *names,
-                                   const struct rd_kafka_metadata *m)
+                                   const struct metadata_response *m)
 {
     json_t *existing = json_array();
     for (size_t i = 0; i < json_array_size(names); i++) {
@@ -19,8 +19,8 @@ static json_t *existing_partitions(const json_t *names,
         char *slash = strrchr(topic, '/');
         int32_t partition = (int32_t)strtol(slash + 1, NULL, 10);
         *slash = '\0';
-        const struct rd_kafka_metadata_topic *t = client_find_topic(m, topic);
-        if (t != NULL && partition < t->partition_cnt) {
+        const struct metadata_response_topic *t = client_find_topic(m, topic);
+        if (t != NULL && partition < t->n_partitions) {
             json_array_append(existing, name);
         }
         mem_free(topic);
@@ -30,7 +30,7 @@ static json_t *existing_partitions(const json_t *names,
 
 bool streams_report_add(const struct cli *cli, json_t *group, int *status)
 {
-    const struct rd_kafka_metadata *m = client_metadata(cli, status);
+    const struct metadata_response *m = client_metadata(cli, status);
     if (m == NULL) {
         return false;
     }

@@ -81,7 +81,7 @@ static bool copies_commits(const struct cli *cli)
 {
     int status;
     struct cluster_level level = {0};
-    const struct rd_kafka_metadata *metadata = client_metadata(cli, &status);
+    const struct metadata_response *metadata = client_metadata(cli, &status);
     if (metadata != NULL) {
         cluster_level_query(cli, metadata, &level);
     }

@@ -419,23 +419,23 @@ bool move_state_has(const json_t *list, json_int_t node)
     return false;
 }
 
-static void leave_out(struct rd_kafka_metadata_partition *p, const json_t *from)
+static void leave_out(struct metadata_response_partition *p, const json_t *from)
 {
     int n = 0;
-    for (int i = 0; i < p->replica_cnt; i++) {
-        if (move_state_has(from, p->replicas[i])) {
-            p->replicas[n++] = p->replicas[i];
+    for (int i = 0; i < p->n_replica_nodes; i++) {
+        if (move_state_has(from, p->replica_nodes[i])) {
+            p->replica_nodes[n++] = p->replica_nodes[i];
         }
     }
-    p->replica_cnt = n;
+    p->n_replica_nodes = n;
 }
 
-static bool any_under_replicated(const struct rd_kafka_metadata *m)
+static bool any_under_replicated(const struct metadata_response *m)
 {
-    for (int t = 0; t < m->topic_cnt; t++) {
-        for (int i = 0; i < m->topics[t].partition_cnt; i++) {
-            if (m->topics[t].partitions[i].isr_cnt <
-                m->topics[t].partitions[i].replica_cnt) {
+    for (int t = 0; t < m->n_topics; t++) {
+        for (int i = 0; i < m->topics[t].n_partitions; i++) {
+            if (m->topics[t].partitions[i].n_isr_nodes <
+                m->topics[t].partitions[i].n_replica_nodes) {
                 return true;
             }
         }
@@ -444,19 +444,19 @@ static bool any_under_replicated(const struct rd_kafka_metadata *m)
 }
 
 /* Whether the partition is shown in the middle of a move from these brokers. */
-static bool is_mid_move(const struct rd_kafka_metadata_partition *p,
+static bool is_mid_move(const struct metadata_response_partition *p,
                         const json_t *from)
 {
     size_t n = 0;
-    for (int i = 0; i < p->replica_cnt; i++) {
-        n += move_state_has(from, p->replicas[i]);
+    for (int i = 0; i < p->n_replica_nodes; i++) {
+        n += move_state_has(from, p->replica_nodes[i]);
     }
-    return n == json_array_size(from) && p->isr_cnt < p->replica_cnt;
+    return n == json_array_size(from) && p->n_isr_nodes < p->n_replica_nodes;
 }
 
 /* Removes from `m` the replicas that the moves are adding. `older` means that
  * the moves were read before the metadata, and may have ended. */
-static void leave_out_all(const struct rd_kafka_metadata *m,
+static void leave_out_all(const struct metadata_response *m,
                           const json_t *moves, bool older)
 {
     size_t i;
@@ -464,11 +464,11 @@ static void leave_out_all(const struct rd_kafka_metadata *m,
     json_array_foreach(moves, i, row)
     {
         const json_t *from = json_object_get(row, "from");
-        const struct rd_kafka_metadata_topic *t =
+        const struct metadata_response_topic *t =
             client_find_topic(m, row_text(row, "topic"));
-        for (int k = 0; t != NULL && k < t->partition_cnt; k++) {
-            struct rd_kafka_metadata_partition *p = &t->partitions[k];
-            if (p->id == row_integer(row, "partition") &&
+        for (int k = 0; t != NULL && k < t->n_partitions; k++) {
+            struct metadata_response_partition *p = &t->partitions[k];
+            if (p->partition_index == row_integer(row, "partition") &&
                 (!older || is_mid_move(p, from))) {
                 leave_out(p, from);
             }
@@ -479,7 +479,7 @@ static void leave_out_all(const struct rd_kafka_metadata *m,
 /* Fetches the current moves, and removes their new replicas from `m`. NULL if
  * all replicas are in sync, or the request fails. */
 static json_t *hide_new_replicas(const struct cli *cli,
-                                 const struct rd_kafka_metadata *m)
+                                 const struct metadata_response *m)
 {
     int status = 0;
     json_t *moves =
@@ -491,11 +491,11 @@ static json_t *hide_new_replicas(const struct cli *cli,
 /* Metadata and moves come from two requests, and a move may end between them.
  * If the moves do not explain every out-of-sync replica, the metadata is read
  * again, so that the moves are known from both before and after that read. */
-const struct rd_kafka_metadata *move_state_metadata(const struct cli *cli,
+const struct metadata_response *move_state_metadata(const struct cli *cli,
                                                     int *status)
 {
-    const struct rd_kafka_metadata *m = client_metadata(cli, status);
-    const struct rd_kafka_metadata *again = NULL;
+    const struct metadata_response *m = client_metadata(cli, status);
+    const struct metadata_response *again = NULL;
     json_t *before = m == NULL ? NULL : hide_new_replicas(cli, m);
     if (before != NULL && any_under_replicated(m)) {
         again = client_try_metadata(cli, 0);

@@ -3,8 +3,8 @@
 #define TOOLS_COMMANDS_PARTITION_MOVE_STATE_H
 
 #include <jansson.h>
-#include <librdkafka/rdkafka.h>
 
+#include "schema/metadata.h"
 #include "tools/cli/cli.h"
 
 #define MOVE_PAUSED "paused until `flotilla plan resume`"
@@ -33,7 +33,7 @@ bool move_state_has(const json_t *list, json_int_t node);
 
 /* As client_metadata, but without replicas that a reassignment is still adding,
  * so that their partitions do not look under-replicated. */
-const struct rd_kafka_metadata *move_state_metadata(const struct cli *cli,
+const struct metadata_response *move_state_metadata(const struct cli *cli,
                                                     int *status);
 
 #endif

@@ -151,34 +151,34 @@ static int read_nodes(const struct cli *cli, int32_t out[REPLICAS_MAX])
 }
 
 static void add_row(json_t *rows, const char *topic,
-                    const struct rd_kafka_metadata_partition *p, bool whole)
+                    const struct metadata_response_partition *p, bool whole)
 {
-    json_t *from = output_ids(p->replicas, p->replica_cnt);
+    json_t *from = output_ids(p->replica_nodes, p->n_replica_nodes);
     json_array_append_new(
         rows, json_pack("{s:s, s:i, s:o, s:b}", "topic", topic, "partition",
-                        (int)p->id, "from", from, "whole", whole));
+                        (int)p->partition_index, "from", from, "whole", whole));
 }
 
 /* Adds a row for each partition that an argument names. On failure, prints an
  * error, sets *status and returns false. */
 static bool add_named(const struct cli *cli,
-                      const struct rd_kafka_metadata *metadata,
+                      const struct metadata_response *metadata,
                       const char *text, json_t *rows, int *status)
 {
     char name[256];
     size_t size;
     int only = where_split_partition(cli, text, &size);
     snprintf(name, sizeof name, "%.*s", (int)size, text);
-    const struct rd_kafka_metadata_topic *topic =
+    const struct metadata_response_topic *topic =
         client_find_topic(metadata, name);
     if (topic == NULL) {
         *status = client_no_topic(cli, name);
         return false;
     }
     bool found = false;
-    for (int i = 0; i < topic->partition_cnt; i++) {
-        const struct rd_kafka_metadata_partition *p = &topic->partitions[i];
-        if (only >= 0 && p->id != only) {
+    for (int i = 0; i < topic->n_partitions; i++) {
+        const struct metadata_response_partition *p = &topic->partitions[i];
+        if (only >= 0 && p->partition_index != only) {
             continue;
         }
         add_row(rows, name, p, only < 0);
@@ -196,7 +196,7 @@ static bool add_named(const struct cli *cli,
 json_t *partition_named(const struct cli *cli, int *status)
 {
     json_t *rows = json_array();
-    const struct rd_kafka_metadata *metadata = client_metadata(cli, status);
+    const struct metadata_response *metadata = client_metadata(cli, status);
     bool fine = metadata != NULL;
     for (int i = 0; i < cli_n_arguments(cli) && fine; i++) {
         fine = add_named(cli, metadata, cli_argument(cli, i), rows, status);
@@ -211,16 +211,16 @@ json_t *partition_named(const struct cli *cli, int *status)
 
 json_t *partition_all(const struct cli *cli, int *status)
 {
-    const struct rd_kafka_metadata *metadata =
+    const struct metadata_response *metadata =
         node_sees_all(cli, status) ? client_metadata(cli, status) : NULL;
     if (metadata == NULL) {
         return NULL;
     }
     json_t *rows = json_array();
-    for (int t = 0; t < metadata->topic_cnt; t++) {
-        const struct rd_kafka_metadata_topic *topic = &metadata->topics[t];
-        for (int i = 0; i < topic->partition_cnt; i++) {
-            add_row(rows, topic->topic, &topic->partitions[i], true);
+    for (int t = 0; t < metadata->n_topics; t++) {
+        const struct metadata_response_topic *topic = &metadata->topics[t];
+        for (int i = 0; i < topic->n_partitions; i++) {
+            add_row(rows, topic->name.p, &topic->partitions[i], true);
         }
     }
     client_metadata_free(metadata);

@@ -109,7 +109,7 @@ struct consuming {
     int64_t n_read;               /* records, printed or not */
     struct progress progress;
     /* in order; the list has their topics' names, and where they begin */
-    rd_kafka_topic_partition_list_t *list;
+    struct offset_list *list;
     struct part *parts;
     int last;     /* whose record came last */
     int n_open;   /* are not done */
@@ -158,14 +158,12 @@ static void moved(struct consuming *c)
 
 static void forget_parts(struct consuming *c)
 {
-    for (int i = 0; c->list != NULL && i < c->list->cnt; i++) {
+    for (int i = 0; c->list != NULL && i < c->list->n; i++) {
         if (c->parts[i].rkt != NULL) {
             rd_kafka_topic_destroy(c->parts[i].rkt);
         }
     }
-    if (c->list != NULL) {
-        rd_kafka_topic_partition_list_destroy(c->list);
-    }
+    offset_list_free(c->list);
     mem_free(c->parts);
     c->list = NULL;
     c->parts = NULL;
@@ -173,28 +171,25 @@ static void forget_parts(struct consuming *c)
 
 /* Takes both lists: in order, where each begins (a logical offset, too) and
  * ends; NULL: nowhere. */
-static void set_parts(struct consuming *c,
-                      rd_kafka_topic_partition_list_t *list,
-                      rd_kafka_topic_partition_list_t *ends)
+static void set_parts(struct consuming *c, struct offset_list *list,
+                      struct offset_list *ends)
 {
     forget_parts(c);
     c->list = list;
-    c->parts = mem_zalloc((size_t)list->cnt * sizeof *c->parts + 1);
+    c->parts = mem_zalloc((size_t)list->n * sizeof *c->parts + 1);
     c->last = c->n_open = 0;
-    for (int i = 0; i < list->cnt; i++) {
+    for (int i = 0; i < list->n; i++) {
         struct part *p = &c->parts[i];
-        *p = (struct part){.topic = list->elems[i].topic,
-                           .partition = list->elems[i].partition,
-                           .until = ends != NULL ? ends->elems[i].offset : -1};
+        *p = (struct part){.topic = list->items[i].topic,
+                           .partition = list->items[i].partition,
+                           .until = ends != NULL ? ends->items[i].offset : -1};
         p->done = p->until == 0 ||
-                  (p->until > 0 && list->elems[i].offset >= p->until);
+                  (p->until > 0 && list->items[i].offset >= p->until);
         p->behind = !p->done;
         c->n_open += !p->done;
     }
     c->n_behind = c->n_open;
-    if (ends != NULL) {
-        rd_kafka_topic_partition_list_destroy(ends);
-    }
+    offset_list_free(ends);
 }
 
 static int compare(const void *key, const void *with)
@@ -210,7 +205,7 @@ static int compare(const void *key, const void *with)
 /* NULL: another member has it by now. */
 static struct part *part_of(struct consuming *c, const rd_kafka_message_t *m)
 {
-    int n = c->list != NULL ? c->list->cnt : 0;
+    int n = c->list != NULL ? c->list->n : 0;
     if (c->last >= n || compare(m, &c->parts[c->last]) != 0) {
         const struct part *p =
             n > 0 ? bsearch(m, c->parts, (size_t)n, sizeof *c->parts, compare)
@@ -367,7 +362,7 @@ static int give_up(const struct consuming *c)
     char what[400];
     int n = 0;
     const struct part *first = NULL;
-    for (int i = 0; c->list != NULL && i < c->list->cnt; i++) {
+    for (int i = 0; c->list != NULL && i < c->list->n; i++) {
         const struct part *p = &c->parts[i];
         if (p->behind) {
             first = n++ == 0 ? p : first;
@@ -454,9 +449,9 @@ static bool is_seen(void)
 static void begin_progress(struct consuming *c)
 {
     int64_t sum = 0;
-    for (int i = 0; c->ends && c->list != NULL && i < c->list->cnt; i++) {
+    for (int i = 0; c->ends && c->list != NULL && i < c->list->n; i++) {
         const struct part *p = &c->parts[i];
-        sum += p->done ? 0 : p->until - c->list->elems[i].offset;
+        sum += p->done ? 0 : p->until - c->list->items[i].offset;
     }
     bool counted = c->ends && c->list != NULL;
     int64_t left = c->filter.key != NULL ? -1 : c->left;
@@ -470,11 +465,11 @@ static void begin_progress(struct consuming *c)
 /* An offset that a partition does not have is moved to the nearest that it
  * has; the one partition that is named should have it. */
 static int check_place(const struct consuming *c, struct where where,
-                       const rd_kafka_topic_partition_list_t *list)
+                       const struct offset_list *list)
 {
-    const rd_kafka_topic_partition_t *p = list->elems;
+    const struct partition_offset *p = list->items;
     if (where.kind != WHERE_AT || !cli_has(c->cli, "partition") ||
-        list->cnt != 1 || p->offset == where.n) {
+        list->n != 1 || p->offset == where.n) {
         return EXIT_DONE;
     }
     if (p->offset < where.n) {
@@ -498,13 +493,13 @@ static bool reads_committed(const struct cli *cli)
 
 /* As where_resolve, but -N counts records. */
 static int resolve(const struct consuming *c, struct where where,
-                   rd_kafka_topic_partition_list_t *list)
+                   struct offset_list *list)
 {
     if (where.kind != WHERE_LAST) {
-        return where_resolve(c->cli, c->rk, where, list);
+        return where_resolve(c->cli, WHERE_COMMITTED, where, list);
     }
-    int status =
-        where_resolve(c->cli, c->rk, (struct where){.kind = WHERE_END}, list);
+    int status = where_resolve(c->cli, WHERE_COMMITTED,
+                               (struct where){.kind = WHERE_END}, list);
     return status == EXIT_DONE
                ? last_records_find(c->cli, &c->filter, where.n, list)
                : status;
@@ -512,21 +507,20 @@ static int resolve(const struct consuming *c, struct where where,
 
 /* Where the partitions of the list end, in a copy; NULL: nowhere, or
  * c->status. */
-static rd_kafka_topic_partition_list_t *find_ends(
-    struct consuming *c, const rd_kafka_topic_partition_list_t *list)
+static struct offset_list *find_ends(struct consuming *c,
+                                     const struct offset_list *list)
 {
     struct where until = where_option(c->cli, "until", "end");
     if (!c->ends) {
         return NULL;
     }
-    rd_kafka_topic_partition_list_t *ends =
-        rd_kafka_topic_partition_list_copy(list);
+    struct offset_list *ends = offset_list_copy(list);
     c->status = resolve(c, until, ends);
-    for (int i = 0; i < ends->cnt; i++) {
+    for (int i = 0; i < ends->n; i++) {
         /* what is still to be written counts, unless --exit is there */
         if (until.kind == WHERE_AT && !cli_has(c->cli, "exit") &&
             c->newest.n == 0) {
-            ends->elems[i].offset = until.n;
+            ends->items[i].offset = until.n;
         }
     }
     if (c->status == EXIT_DONE && reads_committed(c->cli)) {
@@ -540,8 +534,8 @@ static rd_kafka_topic_partition_list_t *find_ends(
  * not even that it ends. */
 static void excuse_held(struct consuming *c, const struct uncommitted_end *told)
 {
-    for (int i = 0; reads_committed(c->cli) && i < c->list->cnt; i++) {
-        int64_t at = c->list->elems[i].offset;
+    for (int i = 0; reads_committed(c->cli) && i < c->list->n; i++) {
+        int64_t at = c->list->items[i].offset;
         if (told[i].stable >= 0 && told[i].stable < at &&
             at <= told[i].written) {
             catch_up(c, &c->parts[i]);
@@ -551,13 +545,13 @@ static void excuse_held(struct consuming *c, const struct uncommitted_end *told)
 
 /* The library ends a partition at an open transaction, but the offset that is
  * asked for may lie behind that. NULL: none does. */
-static struct uncommitted_end *place_behind(
-    const struct consuming *c, int64_t offset,
-    rd_kafka_topic_partition_list_t *list)
+static struct uncommitted_end *place_behind(const struct consuming *c,
+                                            int64_t offset,
+                                            struct offset_list *list)
 {
     struct uncommitted_end *told = NULL;
-    for (int i = 0; i < list->cnt; i++) {
-        rd_kafka_topic_partition_t *p = &list->elems[i];
+    for (int i = 0; i < list->n; i++) {
+        struct partition_offset *p = &list->items[i];
         if (p->offset >= offset) {
             continue;
         }
@@ -569,18 +563,25 @@ static struct uncommitted_end *place_behind(
     return told;
 }
 
+/* librdkafka's start offset. Relative positions and times need resolving. */
+static int64_t logical_offset(struct where where)
+{
+    return where.kind == WHERE_END  ? RD_KAFKA_OFFSET_END
+           : where.kind == WHERE_AT ? where.n
+                                    : RD_KAFKA_OFFSET_BEGINNING;
+}
+
 /* Sets where each of the list begins. The last records are those before the
  * ends that were found, however much is written meanwhile. */
 static int find_starts(const struct consuming *c, struct where where,
-                       rd_kafka_topic_partition_list_t *list,
-                       const rd_kafka_topic_partition_list_t *ends)
+                       struct offset_list *list, const struct offset_list *ends)
 {
     bool from_ends = where.kind == WHERE_LAST && ends != NULL &&
                      (c->newest.n > 0 ||
                       where_option(c->cli, "until", "end").kind == WHERE_END);
-    for (int i = 0; i < list->cnt; i++) {
-        list->elems[i].offset =
-            from_ends ? ends->elems[i].offset : where_logical(where);
+    for (int i = 0; i < list->n; i++) {
+        list->items[i].offset =
+            from_ends ? ends->items[i].offset : logical_offset(where);
     }
     if (from_ends) {
         return last_records_find(c->cli, &c->filter, where.n, list);
@@ -591,13 +592,12 @@ static int find_starts(const struct consuming *c, struct where where,
 }
 
 /* Takes the list of what is there. */
-static void choose_parts(struct consuming *c,
-                         rd_kafka_topic_partition_list_t *list)
+static void choose_parts(struct consuming *c, struct offset_list *list)
 {
     struct where where = c->newest.n > 0
                              ? (struct where){WHERE_LAST, (int64_t)c->newest.n}
                              : where_option(c->cli, "offset", "beginning");
-    rd_kafka_topic_partition_list_t *ends = find_ends(c, list);
+    struct offset_list *ends = find_ends(c, list);
     struct uncommitted_end *told = NULL;
     if (c->status == EXIT_DONE) {
         c->status = find_starts(c, where, list, ends);
@@ -629,9 +629,9 @@ static void start_part(struct consuming *c, struct part *p, int64_t offset)
 
 static void start_parts(struct consuming *c)
 {
-    for (int i = 0; i < c->list->cnt && c->status == EXIT_DONE; i++) {
+    for (int i = 0; i < c->list->n && c->status == EXIT_DONE; i++) {
         if (!c->parts[i].done) {
-            start_part(c, &c->parts[i], c->list->elems[i].offset);
+            start_part(c, &c->parts[i], c->list->items[i].offset);
         }
     }
 }
@@ -640,7 +640,7 @@ static void start_parts(struct consuming *c)
 static int place_of(const struct consuming *c, const char *topic,
                     int32_t partition)
 {
-    int low = 0, high = c->list != NULL ? c->list->cnt : 0;
+    int low = 0, high = c->list != NULL ? c->list->n : 0;
     while (low < high) {
         int mid = low + (high - low) / 2;
         int order = strcmp(c->parts[mid].topic, topic);
@@ -677,16 +677,16 @@ static void add_parts(struct consuming *c, const char *topic, int32_t first,
                       int32_t end)
 {
     int at = place_of(c, topic, first), n = end - first;
-    size_t behind = (size_t)(c->list->cnt - at);
+    size_t behind = (size_t)(c->list->n - at);
     for (int32_t k = first; k < end; k++) {
-        rd_kafka_topic_partition_list_add(c->list, topic, k);
+        offset_list_add(c->list, topic, k);
     }
-    rd_kafka_topic_partition_list_sort(c->list, NULL, NULL);
-    c->parts = mem_realloc(c->parts, (size_t)c->list->cnt * sizeof *c->parts);
+    offset_list_sort(c->list);
+    c->parts = mem_realloc(c->parts, (size_t)c->list->n * sizeof *c->parts);
     memmove(&c->parts[at + n], &c->parts[at], behind * sizeof *c->parts);
     for (int i = at; i < at + n; i++) {
-        c->parts[i] = (struct part){.topic = c->list->elems[i].topic,
-                                    .partition = c->list->elems[i].partition,
+        c->parts[i] = (struct part){.topic = c->list->items[i].topic,
+                                    .partition = c->list->items[i].partition,
                                     .until = -1};
         start_part(c, &c->parts[i], RD_KAFKA_OFFSET_BEGINNING);
     }
@@ -836,8 +836,7 @@ static void look_last(struct consuming *c)
     }
 }
 
-static void read_plain(struct consuming *c,
-                       rd_kafka_topic_partition_list_t *list)
+static void read_plain(struct consuming *c, struct offset_list *list)
 {
     c->queue = rd_kafka_queue_new(c->rk);
     choose_parts(c, list);
@@ -855,7 +854,7 @@ static void read_plain(struct consuming *c,
         }
     }
     look_last(c);
-    for (int i = 0; i < c->list->cnt && !client_is_given_up(); i++) {
+    for (int i = 0; i < c->list->n && !client_is_given_up(); i++) {
         if (c->parts[i].rkt != NULL && !c->parts[i].done) {
             rd_kafka_consume_stop(c->parts[i].rkt, c->parts[i].partition);
         }
@@ -880,7 +879,7 @@ static void store_empty(const struct consuming *c)
     }
     rd_kafka_topic_partition_list_t *empty =
         rd_kafka_topic_partition_list_new(1);
-    for (int i = 0; i < c->list->cnt; i++) {
+    for (int i = 0; i < c->list->n; i++) {
         if (c->parts[i].until == 0) {
             rd_kafka_topic_partition_list_add(empty, c->parts[i].topic,
                                               c->parts[i].partition)
@@ -896,19 +895,19 @@ static void store_empty(const struct consuming *c)
 static void judge_committed(struct consuming *c)
 {
     bool any = false;
-    for (int i = 0; i < c->list->cnt; i++) {
-        any = any || c->list->elems[i].offset > 0;
+    for (int i = 0; i < c->list->n; i++) {
+        any = any || c->list->items[i].offset > 0;
     }
     if (!any) {
         return;
     }
     struct uncommitted_end *told = uncommitted_ends(c->cli, c->list);
     excuse_held(c, told);
-    for (int i = 0; i < c->list->cnt; i++) {
+    for (int i = 0; i < c->list->n; i++) {
         struct part *p = &c->parts[i];
         if (told[i].written >= 0 &&
-            told[i].written < c->list->elems[i].offset) {
-            p->beyond = c->list->elems[i].offset;
+            told[i].written < c->list->items[i].offset) {
+            p->beyond = c->list->items[i].offset;
             c->n_open += p->done;
             c->n_behind += !p->behind;
             p->done = false;
@@ -933,21 +932,28 @@ static void place_uncommitted(const struct consuming *c,
     for (int i = 0; begins_at_end(c->cli) && i < list->cnt; i++) {
         rd_kafka_topic_partition_t *p = &list->elems[i];
         int at = place_of(c, p->topic, p->partition);
-        if (c->list->elems[at].offset < 0) {
+        if (c->list->items[at].offset < 0) {
             p->offset = RD_KAFKA_OFFSET_END;
         }
     }
 }
 
 /* Sets the offsets of the list. */
-static void find_committed(struct consuming *c,
-                           rd_kafka_topic_partition_list_t *list)
+static void find_committed(struct consuming *c, struct offset_list *list)
 {
-    rd_kafka_resp_err_t err =
-        rd_kafka_committed(c->rk, list, client_patience_ms(c->cli));
-    for (int i = 0; i < list->cnt && err == RD_KAFKA_RESP_ERR_NO_ERROR; i++) {
-        err = list->elems[i].err;
+    rd_kafka_topic_partition_list_t *found =
+        rd_kafka_topic_partition_list_new(list->n);
+    for (int i = 0; i < list->n; i++) {
+        rd_kafka_topic_partition_list_add(found, list->items[i].topic,
+                                          list->items[i].partition);
     }
+    rd_kafka_resp_err_t err =
+        rd_kafka_committed(c->rk, found, client_patience_ms(c->cli));
+    for (int i = 0; i < list->n; i++) {
+        list->items[i].offset = found->elems[i].offset;
+        err = err != RD_KAFKA_RESP_ERR_NO_ERROR ? err : found->elems[i].err;
+    }
+    rd_kafka_topic_partition_list_destroy(found);
     /* else the library finds them by itself */
     if (err != RD_KAFKA_RESP_ERR_NO_ERROR && begins_at_end(c->cli) &&
         c->status == EXIT_DONE) {
@@ -959,16 +965,15 @@ static void find_committed(struct consuming *c,
 
 /* Takes the list. Of partitions that the member had already, it remembers how
  * far they are. */
-static void set_share(struct consuming *c,
-                      rd_kafka_topic_partition_list_t *mine)
+static void set_share(struct consuming *c, struct offset_list *mine)
 {
     struct consuming before = {.list = c->list, .parts = c->parts};
     c->list = NULL;
     c->parts = NULL;
-    rd_kafka_topic_partition_list_sort(mine, NULL, NULL);
+    offset_list_sort(mine);
     client_restart_timeout();
-    bool reads = !c->leaving && mine->cnt > 0;
-    rd_kafka_topic_partition_list_t *ends = reads ? find_ends(c, mine) : NULL;
+    bool reads = !c->leaving && mine->n > 0;
+    struct offset_list *ends = reads ? find_ends(c, mine) : NULL;
     if (reads) {
         find_committed(c, mine);
     }
@@ -976,13 +981,12 @@ static void set_share(struct consuming *c,
     if (reads && c->status == EXIT_DONE) {
         judge_committed(c);
     }
-    for (int i = 0; before.list != NULL && i < mine->cnt; i++) {
+    for (int i = 0; before.list != NULL && i < mine->n; i++) {
         struct part *p = &c->parts[i];
-        const rd_kafka_topic_partition_t *had =
-            rd_kafka_topic_partition_list_find(before.list, p->topic,
-                                               p->partition);
+        const struct partition_offset *had =
+            offset_list_find(before.list, p->topic, p->partition);
         if (had != NULL) {
-            const struct part *old = &before.parts[had - before.list->elems];
+            const struct part *old = &before.parts[had - before.list->items];
             c->n_open += p->done - old->done;
             c->n_behind += old->behind - p->behind;
             p->until = old->until;
@@ -994,18 +998,27 @@ static void set_share(struct consuming *c,
     forget_parts(&before);
 }
 
+static struct offset_list *partitions_of(
+    const rd_kafka_topic_partition_list_t *assignment)
+{
+    struct offset_list *list = offset_list_new();
+    for (int i = 0; i < assignment->cnt; i++) {
+        offset_list_add(list, assignment->elems[i].topic,
+                        assignment->elems[i].partition);
+    }
+    return list;
+}
+
 /* A cooperative rebalance names only the partitions that come or go. */
 static void change_share(struct consuming *c, bool assign,
                          rd_kafka_topic_partition_list_t *list)
 {
-    rd_kafka_topic_partition_list_t *mine =
-        assign ? rd_kafka_topic_partition_list_copy(list)
-               : rd_kafka_topic_partition_list_new(0);
-    for (int i = 0; c->list != NULL && i < c->list->cnt; i++) {
+    struct offset_list *mine = assign ? partitions_of(list) : offset_list_new();
+    for (int i = 0; c->list != NULL && i < c->list->n; i++) {
         const struct part *p = &c->parts[i];
         if (rd_kafka_topic_partition_list_find(list, p->topic, p->partition) ==
             NULL) {
-            rd_kafka_topic_partition_list_add(mine, p->topic, p->partition);
+            offset_list_add(mine, p->topic, p->partition);
         }
     }
     set_share(c, mine);
@@ -1040,7 +1053,7 @@ static void on_assigned(rd_kafka_t *rk, rd_kafka_resp_err_t err,
     } else {
         forget_parts(c);
         if (assign) {
-            set_share(c, rd_kafka_topic_partition_list_copy(list));
+            set_share(c, partitions_of(list));
             place_uncommitted(c, list);
         }
         rd_kafka_assign(rk, assign ? list : NULL);
@@ -1194,15 +1207,14 @@ static void check_options(const struct consuming *c)
 
 static void consume(struct consuming *c)
 {
-    const struct rd_kafka_metadata *m =
+    const struct metadata_response *m =
         client_reach(c->cli, c->rk, &c->status)
             ? client_metadata(c->cli, &c->status)
             : NULL;
     if (m == NULL) {
         return;
     }
-    rd_kafka_topic_partition_list_t *list =
-        rd_kafka_topic_partition_list_new(0);
+    struct offset_list *list = offset_list_new();
     c->status = topic_match_find(c->cli, c->topics, m, list);
     client_metadata_free(m);
     if (c->status == EXIT_DONE && !cli_has(c->cli, "group")) {
@@ -1210,10 +1222,10 @@ static void consume(struct consuming *c)
         return;
     }
     c->subscription = rd_kafka_topic_partition_list_new(0);
-    for (int i = 0; i < list->cnt; i++) {
-        update_subscription(c, list->elems[i].topic, true);
+    for (int i = 0; i < list->n; i++) {
+        update_subscription(c, list->items[i].topic, true);
     }
-    rd_kafka_topic_partition_list_destroy(list);
+    offset_list_free(list);
     if (c->status == EXIT_DONE) {
         read_as_member(c);
     }

@@ -278,7 +278,7 @@ static void run(struct consumer *c)
 static int check_topics(const struct cli *cli)
 {
     int status = EXIT_FAILED;
-    const struct rd_kafka_metadata *m = client_metadata(cli, &status);
+    const struct metadata_response *m = client_metadata(cli, &status);
     if (m != NULL) {
         status = EXIT_DONE;
         for (int i = 0; i < cli_n_arguments(cli); i++) {

@@ -15,7 +15,7 @@
 #define GROWTH 8 /* size of a range relative to the previous one */
 
 struct search {
-    rd_kafka_topic_partition_t *p; /* p->offset is the start of the range */
+    struct partition_offset *p; /* p->offset is the start of the range */
     rd_kafka_topic_t *rkt;
     int64_t low;     /* the log start offset */
     int64_t to;      /* end of the range, exclusive */
@@ -100,7 +100,7 @@ static void count(struct search *s, int64_t offset)
 static int compare(const void *key, const void *with)
 {
     const rd_kafka_message_t *m = key;
-    const rd_kafka_topic_partition_t *p = ((const struct search *)with)->p;
+    const struct partition_offset *p = ((const struct search *)with)->p;
     int order = strcmp(rd_kafka_topic_name(m->rkt), p->topic);
     return order != 0
                ? order
@@ -163,16 +163,15 @@ static void read_ranges(struct searches *all)
 }
 
 static void search_all(struct searches *all, int64_t n,
-                       const rd_kafka_topic_partition_list_t *lows,
-                       rd_kafka_topic_partition_list_t *list)
+                       const struct offset_list *lows, struct offset_list *list)
 {
     all->queue = rd_kafka_queue_new(all->rk);
-    all->all = mem_zalloc((size_t)list->cnt * sizeof *all->all);
-    for (; all->n < list->cnt && all->status == EXIT_DONE; all->n++) {
+    all->all = mem_zalloc((size_t)list->n * sizeof *all->all);
+    for (; all->n < list->n && all->status == EXIT_DONE; all->n++) {
         struct search *s = &all->all[all->n];
-        s->p = &list->elems[all->n];
+        s->p = &list->items[all->n];
         s->rkt = rd_kafka_topic_new(all->rk, s->p->topic, NULL);
-        s->low = lows->elems[all->n].offset;
+        s->low = lows->items[all->n].offset;
         s->lacking = n;
         begin_range(all, s, n);
     }
@@ -189,9 +188,9 @@ static void search_all(struct searches *all, int64_t n,
 }
 
 int last_records_find(const struct cli *cli, const struct key_filter *filter,
-                      int64_t n, rd_kafka_topic_partition_list_t *list)
+                      int64_t n, struct offset_list *list)
 {
-    if (list->cnt == 0) {
+    if (list->n == 0) {
         return EXIT_DONE;
     }
     rd_kafka_conf_t *conf = client_conf(cli);
@@ -207,15 +206,14 @@ int last_records_find(const struct cli *cli, const struct key_filter *filter,
     if (all.rk == NULL) {
         return EXIT_FAILED;
     }
-    rd_kafka_topic_partition_list_t *lows =
-        rd_kafka_topic_partition_list_copy(list);
-    all.status = where_resolve(cli, all.rk,
+    struct offset_list *lows = offset_list_copy(list);
+    all.status = where_resolve(cli, WHERE_COMMITTED,
                                (struct where){.kind = WHERE_BEGINNING}, lows);
     if (all.status == EXIT_DONE) {
         search_all(&all, n, lows, list);
         client_restart_timeout();
     }
-    rd_kafka_topic_partition_list_destroy(lows);
+    offset_list_free(lows);
     client_free(all.rk);
     return all.status;
 }

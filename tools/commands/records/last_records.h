@@ -3,15 +3,14 @@
 #ifndef TOOLS_COMMANDS_RECORDS_LAST_RECORDS_H
 #define TOOLS_COMMANDS_RECORDS_LAST_RECORDS_H
 
-#include <librdkafka/rdkafka.h>
-
 #include "tools/cli/cli.h"
+#include "tools/cli/offset_list.h"
 #include "tools/commands/records/key_filter.h"
 
 /* Moves each offset in the sorted list back by `n` matching records, at most to
  * the log start. Reads the records with its own consumer. Returns the exit
  * status, and prints any error. */
 int last_records_find(const struct cli *cli, const struct key_filter *filter,
-                      int64_t n, rd_kafka_topic_partition_list_t *list);
+                      int64_t n, struct offset_list *list);
 
 #endif

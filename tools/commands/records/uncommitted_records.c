@@ -9,7 +9,7 @@
 #define LEADER_MS 2000
 
 struct both_ends {
-    rd_kafka_topic_partition_list_t *list;
+    struct offset_list *list;
     struct uncommitted_end *ends;
 };
 
@@ -21,12 +21,12 @@ static void find_both(struct where_batch *b, void *arg)
     bool responded = true;
     b->to.timeout_ms = MIN(client_timeout_ms(b->to.cli) / 4 + 1, LEADER_MS);
     for (int committed = 0; committed <= 1 && responded; committed++) {
-        where_list_offsets(b, RD_KAFKA_OFFSET_END, committed);
+        where_list_offsets(b, WHERE_LATEST, committed);
         responded = false;
         for (int i = 0; i < b->n; i++) {
             struct uncommitted_end *end =
-                &both->ends[b->of[i] - both->list->elems];
-            if (b->of[i]->err == RD_KAFKA_RESP_ERR_NO_ERROR) {
+                &both->ends[b->of[i] - both->list->items];
+            if (b->of[i]->error == KAFKA_NONE) {
                 *(committed ? &end->stable : &end->written) = b->of[i]->offset;
                 responded = true;
             }
@@ -35,32 +35,32 @@ static void find_both(struct where_batch *b, void *arg)
 }
 
 /* Queries the ends of only those partitions whose offset is below `wanted`. */
-static struct uncommitted_end *ends_below(
-    const struct cli *cli, const rd_kafka_topic_partition_list_t *list,
-    int64_t wanted)
+static struct uncommitted_end *ends_below(const struct cli *cli,
+                                          const struct offset_list *list,
+                                          int64_t wanted)
 {
     struct both_ends both = {
-        rd_kafka_topic_partition_list_copy(list),
-        mem_zalloc((size_t)list->cnt * sizeof *both.ends + 1)};
-    for (int i = 0; i < list->cnt; i++) {
+        offset_list_copy(list),
+        mem_zalloc((size_t)list->n * sizeof *both.ends + 1)};
+    for (int i = 0; i < list->n; i++) {
         both.ends[i] = (struct uncommitted_end){-1, -1};
-        both.list->elems[i].err = list->elems[i].offset < wanted
-                                      ? RD_KAFKA_RESP_ERR_LEADER_NOT_AVAILABLE
-                                      : RD_KAFKA_RESP_ERR_NO_ERROR;
+        both.list->items[i].error = list->items[i].offset < wanted
+                                        ? KAFKA_LEADER_NOT_AVAILABLE
+                                        : KAFKA_NONE;
     }
     where_each_leader(cli, both.list, find_both, &both);
-    rd_kafka_topic_partition_list_destroy(both.list);
+    offset_list_free(both.list);
     return both.ends;
 }
 
 struct uncommitted uncommitted_find(const struct cli *cli,
-                                    const rd_kafka_topic_partition_list_t *ends,
+                                    const struct offset_list *ends,
                                     int64_t wanted)
 {
     struct uncommitted held = {0};
     struct uncommitted_end *found = ends_below(cli, ends, wanted);
-    for (int i = 0; i < ends->cnt; i++) {
-        const rd_kafka_topic_partition_t *p = &ends->elems[i];
+    for (int i = 0; i < ends->n; i++) {
+        const struct partition_offset *p = &ends->items[i];
         if (found[i].stable == p->offset && found[i].written > p->offset &&
             held.n++ == 0) {
             snprintf(held.topic, sizeof held.topic, "%s", p->topic);
@@ -72,8 +72,8 @@ struct uncommitted uncommitted_find(const struct cli *cli,
     return held;
 }
 
-struct uncommitted_end *uncommitted_ends(
-    const struct cli *cli, const rd_kafka_topic_partition_list_t *list)
+struct uncommitted_end *uncommitted_ends(const struct cli *cli,
+                                         const struct offset_list *list)
 {
     return ends_below(cli, list, INT64_MAX);
 }

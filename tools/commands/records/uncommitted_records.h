@@ -3,9 +3,8 @@
 #ifndef TOOLS_COMMANDS_RECORDS_UNCOMMITTED_RECORDS_H
 #define TOOLS_COMMANDS_RECORDS_UNCOMMITTED_RECORDS_H
 
-#include <librdkafka/rdkafka.h>
-
 #include "tools/cli/cli.h"
+#include "tools/cli/offset_list.h"
 
 struct uncommitted {
     /* The number of affected partitions. The other fields describe one of
@@ -20,7 +19,7 @@ struct uncommitted {
  * transaction and below `wanted`. The list must be sorted by topic. Slow
  * leaders are skipped. */
 struct uncommitted uncommitted_find(const struct cli *cli,
-                                    const rd_kafka_topic_partition_list_t *ends,
+                                    const struct offset_list *ends,
                                     int64_t wanted);
 /* A partition's high watermark and last stable offset; -1 if its leader did not
  * respond in time. */
@@ -29,8 +28,8 @@ struct uncommitted_end {
 };
 /* Returns one entry per partition; the caller frees the array. The list must be
  * sorted by topic. */
-struct uncommitted_end *uncommitted_ends(
-    const struct cli *cli, const rd_kafka_topic_partition_list_t *list);
+struct uncommitted_end *uncommitted_ends(const struct cli *cli,
+                                         const struct offset_list *list);
 /* Prints a warning on standard error if any partition is affected. */
 void uncommitted_report(const struct cli *cli, const struct uncommitted *held);
 

@@ -14,7 +14,7 @@
 #define SSO_PREFIX "console.oidc.user.prefix"
 
 static const char *take_settings(const struct cli *cli,
-                                 const struct rd_kafka_metadata_broker *broker,
+                                 const struct metadata_response_broker *broker,
                                  int timeout_ms, struct arena *a,
                                  struct acl_settings *out)
 {
@@ -22,8 +22,8 @@ static const char *take_settings(const struct cli *cli,
     struct wire_str keys[] = {WIRE_STR(ACL_SUPER_KEY), WIRE_STR(ACL_OPEN_KEY),
                               WIRE_STR(SSO_ISSUER), WIRE_STR(SSO_PREFIX)};
     struct describe_configs_request_resource resource = {
-        RESOURCE_BROKER, wire_str_of(arena_printf(a, "%d", broker->id)), keys,
-        sizeof keys / sizeof *keys};
+        RESOURCE_BROKER, wire_str_of(arena_printf(a, "%d", broker->node_id)),
+        keys, sizeof keys / sizeof *keys};
     const struct describe_configs_request in = {.resources = &resource,
                                                 .n_resources = 1};
     struct describe_configs_response r;
@@ -32,7 +32,7 @@ static const char *take_settings(const struct cli *cli,
                                         .timeout_ms = timeout_ms,
                                         .api = API_DESCRIBE_CONFIGS,
                                         .version = 1};
-    address_write(broker->host, broker->port, address);
+    address_write_wire(broker->host, broker->port, address);
     if (!client_request(&call, &in, a, &r)) {
         return client_why();
     }
@@ -56,13 +56,13 @@ static const char *take_settings(const struct cli *cli,
 static bool read_settings(const struct cli *cli, struct acl_settings *out,
                           bool optional, int *status)
 {
-    const struct rd_kafka_metadata *m =
+    const struct metadata_response *m =
         optional ? client_try_metadata(cli, client_lookup_ms(cli))
                  : client_metadata(cli, status);
     const char *problem = "no broker is listed";
     struct arena arena = {0};
     memset(out, 0, sizeof *out);
-    for (int i = 0; m != NULL && problem != NULL && i < m->broker_cnt; i++) {
+    for (int i = 0; m != NULL && problem != NULL && i < m->n_brokers; i++) {
         problem =
             take_settings(cli, &m->brokers[i],
                           optional ? client_lookup_ms(cli) : 0, &arena, out);

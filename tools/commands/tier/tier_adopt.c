@@ -43,7 +43,7 @@ static int query_ownership(const struct cli *cli,
 {
     int status;
     struct tier_overview o;
-    const struct rd_kafka_metadata *cluster = client_metadata(cli, &status);
+    const struct metadata_response *cluster = client_metadata(cli, &status);
     *out = (struct ownership){0};
     if (cluster == NULL) {
         return status;

@@ -58,7 +58,7 @@ struct freeing {
 
 /* An earlier release would close the connection without an explanation. */
 static int check_brokers(const struct cli *cli,
-                         const struct rd_kafka_metadata *cluster)
+                         const struct metadata_response *cluster)
 {
     struct tier_overview o;
     tier_overview_query(cli, cluster, client_attempt_ms(cli), &o);
@@ -103,7 +103,7 @@ static void add_topic(struct freeing *f,
 }
 
 static bool add_named(struct freeing *f, const struct free_tier_response *all,
-                      const char *name, const struct rd_kafka_metadata *cluster)
+                      const char *name, const struct metadata_response *cluster)
 {
     for (int i = 0; name[0] != '\0' && i < all->n_candidates; i++) {
         if (wire_str_is(all->candidates[i].name, name)) {
@@ -120,7 +120,7 @@ static bool add_named(struct freeing *f, const struct free_tier_response *all,
 }
 
 static bool select_topics(struct freeing *f,
-                          const struct rd_kafka_metadata *cluster)
+                          const struct metadata_response *cluster)
 {
     const struct cli *cli = f->brokers.cli;
     const struct free_tier_request in = {.validate_only = true};
@@ -353,7 +353,7 @@ int tier_free_run(struct cli *cli)
     int status;
     (void)cli_output(cli);
     cli_distinct(cli);
-    const struct rd_kafka_metadata *cluster = client_metadata(cli, &status);
+    const struct metadata_response *cluster = client_metadata(cli, &status);
     if (cluster == NULL) {
         return status;
     }

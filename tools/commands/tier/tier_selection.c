@@ -28,7 +28,7 @@ static bool add_topic(struct tier_selection *s, const char *name)
 }
 
 static int select_topics(const struct cli *cli,
-                         const struct rd_kafka_metadata *cluster,
+                         const struct metadata_response *cluster,
                          struct tier_selection *s)
 {
     int n_named = cli_n_arguments(cli);
@@ -37,10 +37,10 @@ static int select_topics(const struct cli *cli,
                               s->overview.error, WIRE_NULL_STR);
     }
     s->topics = arena_array(&s->overview.arena,
-                            (size_t)cluster->topic_cnt + (size_t)n_named,
+                            (size_t)cluster->n_topics + (size_t)n_named,
                             sizeof(const tiered_topic *));
-    for (int i = 0; n_named == 0 && i < cluster->topic_cnt; i++) {
-        (void)add_topic(s, cluster->topics[i].topic);
+    for (int i = 0; n_named == 0 && i < cluster->n_topics; i++) {
+        (void)add_topic(s, cluster->topics[i].name.p);
     }
     for (int i = 0; i < n_named; i++) {
         const char *name = cli_argument(cli, i);
@@ -58,7 +58,7 @@ static int select_topics(const struct cli *cli,
 }
 
 static bool is_hidden(struct tier_selection *s, const tiered_topic *topic,
-                      const struct rd_kafka_metadata *cluster)
+                      const struct metadata_response *cluster)
 {
     return client_find_topic(
                cluster, client_text(&s->overview.arena, topic->name)) == NULL;
@@ -68,11 +68,11 @@ static bool is_hidden(struct tier_selection *s, const tiered_topic *topic,
  * user may describe. A topic is hidden if the metadata lacks it both before and
  * after that listing; otherwise it was just created or deleted. */
 static int note_hidden(const struct cli *cli,
-                       const struct rd_kafka_metadata *before,
+                       const struct metadata_response *before,
                        struct tier_selection *s)
 {
     const struct describe_tier_response *all = s->overview.brokers->tier;
-    const struct rd_kafka_metadata *after = NULL;
+    const struct metadata_response *after = NULL;
     int status = EXIT_DONE, n = 0;
     for (int i = 0; i < all->n_topics; i++) {
         if (!is_hidden(s, &all->topics[i], before)) {
@@ -102,7 +102,7 @@ int tier_with_selection(const struct cli *cli,
     struct tier_selection s = {0};
     (void)cli_output(cli);
     cli_distinct(cli);
-    const struct rd_kafka_metadata *cluster = client_metadata(cli, &status);
+    const struct metadata_response *cluster = client_metadata(cli, &status);
     if (cluster == NULL) {
         return status;
     }

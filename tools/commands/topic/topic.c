@@ -167,27 +167,36 @@ const struct cli_option topic_list_options[] = {
     CLI_WAIT_OPTION,
     {0}};
 
-static json_t *topic_row(const struct rd_kafka_metadata_topic *t,
+static json_t *topic_row(const struct metadata_response_topic *t,
                          const json_t *sizes)
 {
-    int replicas = t->partition_cnt > 0 ? t->partitions[0].replica_cnt : 0;
+    int replicas = t->n_partitions > 0 ? t->partitions[0].n_replica_nodes : 0;
     int leaderless = 0, under = 0;
-    for (int i = 0; i < t->partition_cnt; i++) {
-        leaderless += t->partitions[i].leader < 0;
-        under += t->partitions[i].isr_cnt < t->partitions[i].replica_cnt;
+    for (int i = 0; i < t->n_partitions; i++) {
+        leaderless += t->partitions[i].leader_id < 0;
+        under +=
+            t->partitions[i].n_isr_nodes < t->partitions[i].n_replica_nodes;
     }
     json_t *row =
-        json_pack("{s:s, s:i, s:i, s:i, s:i}", "topic", t->topic, "partitions",
-                  t->partition_cnt, "replicas", replicas, "leaderless",
+        json_pack("{s:s, s:i, s:i, s:i, s:i}", "topic", t->name.p, "partitions",
+                  t->n_partitions, "replicas", replicas, "leaderless",
                   leaderless, "under_replicated", under);
-    topic_sizes_set(sizes, t->topic, 0, t->partition_cnt, row);
+    topic_sizes_set(sizes, t->name.p, 0, t->n_partitions, row);
     return row;
 }
 
 static int compare_topics(const void *a, const void *b)
 {
-    const struct rd_kafka_metadata_topic *x = a, *y = b;
-    return strcmp(x->topic, y->topic);
+    const struct metadata_response_topic *x = a, *y = b;
+    return strcmp(x->name.p, y->name.p);
+}
+
+static void sort_topics(const struct metadata_response *m)
+{
+    if (m->n_topics > 0) {
+        qsort(m->topics, (size_t)m->n_topics, sizeof *m->topics,
+              compare_topics);
+    }
 }
 
 int topic_list_run(struct cli *cli)
@@ -209,16 +218,15 @@ int topic_list_run(struct cli *cli)
     if (cli_has(cli, "deleted")) {
         return topic_list_deleted(cli);
     }
-    const struct rd_kafka_metadata *m = client_metadata(cli, &status);
+    const struct metadata_response *m = client_metadata(cli, &status);
     if (m != NULL) {
         json_t *rows = json_array();
         json_decref(unreachable_brokers_report(cli, m));
-        qsort(m->topics, (size_t)m->topic_cnt, sizeof *m->topics,
-              compare_topics);
+        sort_topics(m);
         json_t *sizes =
-            topic_sizes_request(cli, m, m->topics, m->topic_cnt, false);
-        for (int i = 0; i < m->topic_cnt; i++) {
-            bool internal = topic_is_internal(m->topics[i].topic);
+            topic_sizes_request(cli, m, m->topics, m->n_topics, false);
+        for (int i = 0; i < m->n_topics; i++) {
+            bool internal = topic_is_internal(m->topics[i].name.p);
             if (!internal || cli_has(cli, "all")) {
                 json_array_append_new(rows, topic_row(&m->topics[i], sizes));
             }
@@ -256,43 +264,40 @@ static json_t *numbers(const int32_t *list, int n)
     return array;
 }
 
-static json_t *partition_row(const struct rd_kafka_metadata_partition *p,
-                             const rd_kafka_topic_partition_t *start,
-                             const rd_kafka_topic_partition_t *end)
+static json_t *partition_row(const struct metadata_response_partition *p,
+                             const struct partition_offset *start,
+                             const struct partition_offset *end)
 {
-    bool known = start->err == RD_KAFKA_RESP_ERR_NO_ERROR &&
-                 end->err == RD_KAFKA_RESP_ERR_NO_ERROR;
-    return json_pack("{s:i, s:i, s:o, s:o, s:o, s:o}", "partition", p->id,
-                     "leader", p->leader, "replicas",
-                     numbers(p->replicas, p->replica_cnt), "in_sync",
-                     numbers(p->isrs, p->leader < 0 ? 0 : p->isr_cnt), "start",
-                     known ? json_integer(start->offset) : json_null(), "end",
-                     known ? json_integer(end->offset) : json_null());
+    bool known = start->error == KAFKA_NONE && end->error == KAFKA_NONE;
+    return json_pack(
+        "{s:i, s:i, s:o, s:o, s:o, s:o}", "partition", p->partition_index,
+        "leader", p->leader_id, "replicas",
+        numbers(p->replica_nodes, p->n_replica_nodes), "in_sync",
+        numbers(p->isr_nodes, p->leader_id < 0 ? 0 : p->n_isr_nodes), "start",
+        known ? json_integer(start->offset) : json_null(), "end",
+        known ? json_integer(end->offset) : json_null());
 }
 
 /* Topics that are described with one request of each kind. */
 #define BATCH_MAX 1000
 struct batch {
-    const struct rd_kafka_metadata_topic *topics;
+    const struct metadata_response_topic *topics;
     int n;
-    const struct rd_kafka_metadata *cluster;
+    const struct metadata_response *cluster;
 };
 
 /* The offset `place` of every partition, in the order of the batch. */
-static rd_kafka_topic_partition_list_t *offsets_of(const struct cli *cli,
-                                                   const struct batch *batch,
-                                                   int64_t place)
+static struct offset_list *offsets_of(const struct cli *cli,
+                                      const struct batch *batch, int64_t place)
 {
-    rd_kafka_topic_partition_list_t *list =
-        rd_kafka_topic_partition_list_new(batch->n);
+    struct offset_list *list = offset_list_new();
     for (int k = 0; k < batch->n; k++) {
-        const struct rd_kafka_metadata_topic *t = &batch->topics[k];
-        for (int i = 0; i < t->partition_cnt; i++) {
-            rd_kafka_topic_partition_list_add(list, t->topic,
-                                              t->partitions[i].id);
+        const struct metadata_response_topic *t = &batch->topics[k];
+        for (int i = 0; i < t->n_partitions; i++) {
+            offset_list_add(list, t->name.p, t->partitions[i].partition_index);
         }
     }
-    (void)where_ask(cli, NULL, place, list, false);
+    (void)where_ask(cli, WHERE_UNCOMMITTED, place, list, false);
     return list;
 }
 
@@ -303,8 +308,7 @@ static json_t *config_rows(
     json_t *rows = json_array();
     for (int i = 0; i < result->n_configs; i++) {
         const struct describe_configs_response_config *c = &result->configs[i];
-        if (c->config_source == RD_KAFKA_CONFIG_SOURCE_DYNAMIC_TOPIC_CONFIG ||
-            cli_has(cli, "all")) {
+        if (c->config_source == CONFIG_SOURCE_TOPIC || cli_has(cli, "all")) {
             json_array_append_new(
                 rows,
                 json_pack("{s:o, s:o, s:s}", "key",
@@ -327,7 +331,7 @@ static json_t *describe_configs(const struct cli *cli,
     struct describe_configs_response out;
     json_t *configs = NULL;
     for (int i = 0; i < batch->n; i++) {
-        names[i] = batch->topics[i].topic;
+        names[i] = batch->topics[i].name.p;
     }
     if (configs_of_topics(cli, names, batch->n, NULL, &arena, &out, status)) {
         configs = json_object();
@@ -412,27 +416,26 @@ static int describe_batch(const struct cli *cli, const struct batch *batch,
     if (configs == NULL) {
         return status;
     }
-    rd_kafka_topic_partition_list_t *starts =
-        offsets_of(cli, batch, RD_KAFKA_OFFSET_BEGINNING);
-    rd_kafka_topic_partition_list_t *ends =
-        offsets_of(cli, batch, RD_KAFKA_OFFSET_END);
+    struct offset_list *starts = offsets_of(cli, batch, WHERE_EARLIEST);
+    struct offset_list *ends = offsets_of(cli, batch, WHERE_LATEST);
     json_t *sizes = topic_sizes_request(cli, batch->cluster, batch->topics,
                                         batch->n, any_tiered(configs));
     json_t *mirrors = links_of_topics(cli, batch->topics, batch->n);
     for (int k = 0; k < batch->n; k++) {
-        const struct rd_kafka_metadata_topic *t = &batch->topics[k];
+        const struct metadata_response_topic *t = &batch->topics[k];
         json_t *rows = json_array();
-        for (int i = 0; i < t->partition_cnt; i++, at++) {
-            json_t *row = partition_row(&t->partitions[i], &starts->elems[at],
-                                        &ends->elems[at]);
-            topic_sizes_set(sizes, t->topic, t->partitions[i].id, 1, row);
+        for (int i = 0; i < t->n_partitions; i++, at++) {
+            json_t *row = partition_row(&t->partitions[i], &starts->items[at],
+                                        &ends->items[at]);
+            topic_sizes_set(sizes, t->name.p, t->partitions[i].partition_index,
+                            1, row);
             json_array_append_new(rows, row);
         }
         json_t *topic =
-            json_pack("{s:s, s:o, s:O?}", "topic", t->topic, "partitions", rows,
-                      "configs", json_object_get(configs, t->topic));
-        topic_sizes_set(sizes, t->topic, 0, t->partition_cnt, topic);
-        json_t *mirror = json_object_get(mirrors, t->topic);
+            json_pack("{s:s, s:o, s:O?}", "topic", t->name.p, "partitions",
+                      rows, "configs", json_object_get(configs, t->name.p));
+        topic_sizes_set(sizes, t->name.p, 0, t->n_partitions, topic);
+        json_t *mirror = json_object_get(mirrors, t->name.p);
         if (mirror != NULL) {
             json_object_set(topic, "mirror", mirror);
         }
@@ -441,25 +444,25 @@ static int describe_batch(const struct cli *cli, const struct batch *batch,
         print_description(cli, topic);
         json_decref(topic);
     }
-    rd_kafka_topic_partition_list_destroy(starts);
-    rd_kafka_topic_partition_list_destroy(ends);
+    offset_list_free(starts);
+    offset_list_free(ends);
     json_decref(configs);
     json_decref(mirrors);
     json_decref(sizes);
     return EXIT_DONE;
 }
 
-static int describe(const struct cli *cli, const struct rd_kafka_metadata *m)
+static int describe(const struct cli *cli, const struct metadata_response *m)
 {
     const char *name = cli_argument(cli, 0); /* NULL: all */
-    const struct rd_kafka_metadata_topic *topics =
+    const struct metadata_response_topic *topics =
         name == NULL ? m->topics : client_find_topic(m, name);
-    int n = name == NULL ? m->topic_cnt : 1, status = EXIT_DONE;
+    int n = name == NULL ? m->n_topics : 1, status = EXIT_DONE;
     if (name != NULL && topics == NULL) {
         return client_no_topic(cli, name);
     }
-    if (name == NULL && n > 0) {
-        qsort(m->topics, (size_t)n, sizeof *m->topics, compare_topics);
+    if (name == NULL) {
+        sort_topics(m);
     }
     json_decref(unreachable_brokers_report(cli, m));
     for (int i = 0; i < n && status == EXIT_DONE; i += BATCH_MAX) {
@@ -475,7 +478,7 @@ static int describe_given(struct cli *cli)
 {
     int status = EXIT_FAILED;
     cli_output(cli);
-    const struct rd_kafka_metadata *m = client_metadata(cli, &status);
+    const struct metadata_response *m = client_metadata(cli, &status);
     if (m != NULL) {
         status = describe(cli, m);
         client_metadata_free(m);
@@ -505,12 +508,9 @@ const struct cli_option topic_delete_options[] = {
 static struct delete_topics_request_topic to_delete(
     const struct metadata_response *m, const char *name)
 {
-    for (int i = 0; i < m->n_topics; i++) {
-        if (wire_str_is(m->topics[i].name, name) &&
-            !uuid_is_zero(&m->topics[i].topic_id)) {
-            return (struct delete_topics_request_topic){WIRE_NULL_STR,
-                                                        m->topics[i].topic_id};
-        }
+    const struct metadata_response_topic *t = client_find_topic(m, name);
+    if (t != NULL && !uuid_is_zero(&t->topic_id)) {
+        return (struct delete_topics_request_topic){WIRE_NULL_STR, t->topic_id};
     }
     return (struct delete_topics_request_topic){.name = wire_str_of(name)};
 }
@@ -539,7 +539,7 @@ static int report_deleted(const struct cli *cli, const char *name,
 static int delete_topics(const struct cli *cli, json_t *rows)
 {
     int status, failed = 0, n = cli_n_arguments(cli);
-    const struct rd_kafka_metadata *m =
+    const struct metadata_response *m =
         quorum_require(cli, &status) ? client_metadata(cli, &status) : NULL;
     if (m == NULL) {
         return status;
@@ -559,8 +559,7 @@ static int delete_topics(const struct cli *cli, json_t *rows)
     struct delete_topics_response out;
     for (int i = 0; i < n; i++) {
         in.topic_names[i] = wire_str_of(cli_argument(cli, i));
-        in.topics[i] =
-            to_delete(client_metadata_response(m), cli_argument(cli, i));
+        in.topics[i] = to_delete(m, cli_argument(cli, i));
     }
     bool responded = client_change(&call, &in, &a, &out, &status);
     bool resent = client_lost_response();
@@ -581,13 +580,13 @@ static int delete_topics(const struct cli *cli, json_t *rows)
 }
 
 static bool deleting_is_off(const struct cli *cli,
-                            const struct rd_kafka_metadata *m)
+                            const struct metadata_response *m)
 {
-    for (int i = 0; i < m->broker_cnt; i++) {
+    for (int i = 0; i < m->n_brokers; i++) {
         char address[ADDRESS_TEXT_SIZE];
         struct wire_str enabled;
-        address_write(m->brokers[i].host, m->brokers[i].port, address);
-        if (nodes_query_own_key(cli, address, m->brokers[i].id,
+        address_write_wire(m->brokers[i].host, m->brokers[i].port, address);
+        if (nodes_query_own_key(cli, address, m->brokers[i].node_id,
                                 "delete.topic.enable", &enabled)) {
             return wire_str_is(enabled, "false");
         }
@@ -599,7 +598,7 @@ static int dry_delete(const struct cli *cli, json_t *rows)
 {
     int status;
     int failed = 0;
-    const struct rd_kafka_metadata *m = client_metadata(cli, &status);
+    const struct metadata_response *m = client_metadata(cli, &status);
     if (m == NULL) {
         return status;
     }

@@ -27,10 +27,10 @@ const char topic_add_partitions_more[] =
 
 static int partitions_of(const struct cli *cli, int *status)
 {
-    const struct rd_kafka_metadata *m = client_metadata(cli, status);
-    const struct rd_kafka_metadata_topic *t =
+    const struct metadata_response *m = client_metadata(cli, status);
+    const struct metadata_response_topic *t =
         m == NULL ? NULL : client_find_topic(m, cli_argument(cli, 0));
-    int n = t == NULL ? 0 : t->partition_cnt;
+    int n = t == NULL ? 0 : t->n_partitions;
     if (m != NULL && t == NULL) {
         *status = client_no_topic(cli, cli_argument(cli, 0));
     }
@@ -137,10 +137,10 @@ const char topic_trim_more[] = WHERE_TIMES WHERE_OFFSETS
     "  flotilla topic trim orders --before @-1d --dry-run\n"
     "  flotilla topic trim orders --before @2026-11-21T13:30 --yes\n";
 
-#define NO_LEADER RD_KAFKA_RESP_ERR_LEADER_NOT_AVAILABLE
+#define NO_LEADER KAFKA_LEADER_NOT_AVAILABLE
 
 /* What is asked for: from where to where each partition's start goes. */
-static json_t *trim_row(const rd_kafka_topic_partition_t *p, int64_t before,
+static json_t *trim_row(const struct partition_offset *p, int64_t before,
                         bool done)
 {
     json_int_t removed = p->offset > before ? p->offset - before : 0;
@@ -151,12 +151,12 @@ static json_t *trim_row(const rd_kafka_topic_partition_t *p, int64_t before,
 }
 
 /* Whether a request went out for a partition that has no result. */
-static bool was_sent(const rd_kafka_topic_partition_list_t *starts,
-                     const rd_kafka_topic_partition_list_t *list)
+static bool was_sent(const struct offset_list *starts,
+                     const struct offset_list *list)
 {
-    for (int i = 0; i < list->cnt; i++) {
-        if (list->elems[i].err == NO_LEADER &&
-            starts->elems[i].err == RD_KAFKA_RESP_ERR_NO_ERROR) {
+    for (int i = 0; i < list->n; i++) {
+        if (list->items[i].error == NO_LEADER &&
+            starts->items[i].error == KAFKA_NONE) {
             return true;
         }
     }
@@ -164,46 +164,44 @@ static bool was_sent(const rd_kafka_topic_partition_list_t *starts,
 }
 
 /* One sentence however many partitions fail: they mostly do so alike. */
-static int tell_failed(const struct cli *cli,
-                       const rd_kafka_topic_partition_list_t *starts,
-                       const rd_kafka_topic_partition_list_t *list, int failed)
+static int tell_failed(const struct cli *cli, const struct offset_list *starts,
+                       const struct offset_list *list, int failed)
 {
     char what[300];
-    for (int i = 0; i < list->cnt; i++) {
-        const rd_kafka_topic_partition_t *p = &list->elems[i];
-        if (p->err == RD_KAFKA_RESP_ERR_NO_ERROR) {
+    for (int i = 0; i < list->n; i++) {
+        const struct partition_offset *p = &list->items[i];
+        if (p->error == KAFKA_NONE) {
             continue;
         }
-        if (p->err == RD_KAFKA_RESP_ERR_TOPIC_EXCEPTION ||
-            p->err == RD_KAFKA_RESP_ERR_POLICY_VIOLATION) {
+        if (p->error == KAFKA_INVALID_TOPIC_EXCEPTION ||
+            p->error == KAFKA_POLICY_VIOLATION) {
             return cli_fail(cli, EXIT_REFUSED,
                             "Topic %s cannot be trimmed: it is an internal "
                             "topic, a mirror (trim its source), or its "
                             "cleanup.policy does not include "
                             "delete (%s, %d; bootstrap server %s).",
-                            p->topic, rd_kafka_err2name(p->err), (int)p->err,
-                            client_addresses(cli));
+                            p->topic, rd_kafka_err2name(p->error),
+                            (int)p->error, client_addresses(cli));
         }
-        if (p->err == NO_LEADER && was_sent(starts, list)) {
-            snprintf(what, sizeof what, "%d of %d partitions", failed,
-                     list->cnt);
+        if (p->error == NO_LEADER && was_sent(starts, list)) {
+            snprintf(what, sizeof what, "%d of %d partitions", failed, list->n);
             return change_timed_out(cli, what);
         }
         snprintf(what, sizeof what,
                  failed == 1 ? "Partition %d was not trimmed"
                              : "Partition %d and %d more of %d were not "
                                "trimmed",
-                 (int)p->partition, failed - 1, list->cnt);
-        return p->err == NO_LEADER ? client_no_answer(cli, what)
-                                   : client_fail(cli, p->err, what, NULL);
+                 (int)p->partition, failed - 1, list->n);
+        return p->error == NO_LEADER ? client_no_answer(cli, what)
+                                     : client_fail(cli, p->error, what, NULL);
     }
     return EXIT_DONE;
 }
 
 static int print_trimmed(const struct cli *cli,
                          const struct risk_preview *preview,
-                         const rd_kafka_topic_partition_list_t *starts,
-                         const rd_kafka_topic_partition_list_t *list)
+                         const struct offset_list *starts,
+                         const struct offset_list *list)
 {
     static const struct output_column columns[] = {
         {"TOPIC", "topic", false, false},
@@ -215,14 +213,14 @@ static int print_trimmed(const struct cli *cli,
         {0}};
     json_t *rows = json_array();
     int failed = 0;
-    for (int i = 0; i < list->cnt; i++) {
-        const rd_kafka_topic_partition_t *p = &list->elems[i];
-        if (p->err != RD_KAFKA_RESP_ERR_NO_ERROR) {
+    for (int i = 0; i < list->n; i++) {
+        const struct partition_offset *p = &list->items[i];
+        if (p->error != KAFKA_NONE) {
             failed++;
             continue;
         }
         json_t *row =
-            trim_row(p, starts->elems[i].offset, !cli_has(cli, "dry-run"));
+            trim_row(p, starts->items[i].offset, !cli_has(cli, "dry-run"));
         risks_attach(row,
                      risks_of_partition(preview, 0, p->topic, p->partition));
         json_array_append_new(rows, row);
@@ -230,45 +228,43 @@ static int print_trimmed(const struct cli *cli,
     output_rows_or(cli, rows, columns, "");
     json_decref(rows);
     int status = tell_failed(cli, starts, list, failed);
-    return failed > 0 && failed < list->cnt ? EXIT_PARTLY : status;
+    return failed > 0 && failed < list->n ? EXIT_PARTLY : status;
 }
 
 /* Where each partition that is not placed yet begins, and how far it is to be
  * trimmed. That is found once: asked again after a first try that was done, but
  * not answered, +N would be N more. */
-static void place(const struct cli *cli,
-                  rd_kafka_topic_partition_list_t *starts,
-                  rd_kafka_topic_partition_list_t *list)
+static void place(const struct cli *cli, struct offset_list *starts,
+                  struct offset_list *list)
 {
     const struct where beginning = {.kind = WHERE_BEGINNING};
-    rd_kafka_topic_partition_list_t *begins =
-        rd_kafka_topic_partition_list_new(0);
-    for (int i = 0; i < list->cnt; i++) {
-        const rd_kafka_topic_partition_t *p = &starts->elems[i];
-        if (p->err != RD_KAFKA_RESP_ERR_NO_ERROR) {
-            rd_kafka_topic_partition_list_add(begins, p->topic, p->partition);
+    struct offset_list *begins = offset_list_new();
+    for (int i = 0; i < list->n; i++) {
+        const struct partition_offset *p = &starts->items[i];
+        if (p->error != KAFKA_NONE) {
+            offset_list_add(begins, p->topic, p->partition);
         }
     }
-    rd_kafka_topic_partition_list_t *ends =
-        rd_kafka_topic_partition_list_copy(begins);
-    if (begins->cnt > 0) {
-        where_place(cli, NULL, beginning, begins, false);
-        where_place(cli, NULL, where_option(cli, "before", ""), ends, false);
+    struct offset_list *ends = offset_list_copy(begins);
+    if (begins->n > 0) {
+        where_place(cli, WHERE_UNCOMMITTED, beginning, begins, false);
+        where_place(cli, WHERE_UNCOMMITTED, where_option(cli, "before", ""),
+                    ends, false);
     }
-    for (int i = 0, k = 0; k < ends->cnt; i++) {
-        if (starts->elems[i].err == RD_KAFKA_RESP_ERR_NO_ERROR) {
+    for (int i = 0, k = 0; k < ends->n; i++) {
+        if (starts->items[i].error == KAFKA_NONE) {
             continue;
         }
-        if (begins->elems[k].err == RD_KAFKA_RESP_ERR_NO_ERROR &&
-            ends->elems[k].err == RD_KAFKA_RESP_ERR_NO_ERROR) {
-            starts->elems[i].offset = begins->elems[k].offset;
-            starts->elems[i].err = RD_KAFKA_RESP_ERR_NO_ERROR;
-            list->elems[i].offset = ends->elems[k].offset;
+        if (begins->items[k].error == KAFKA_NONE &&
+            ends->items[k].error == KAFKA_NONE) {
+            starts->items[i].offset = begins->items[k].offset;
+            starts->items[i].error = KAFKA_NONE;
+            list->items[i].offset = ends->items[k].offset;
         }
         k++;
     }
-    rd_kafka_topic_partition_list_destroy(begins);
-    rd_kafka_topic_partition_list_destroy(ends);
+    offset_list_free(begins);
+    offset_list_free(ends);
 }
 
 #define LEADER_MS 5000 /* one that needs longer is not well */
@@ -290,8 +286,8 @@ static void trim(struct where_batch *b, void *arg)
     struct delete_records_response out;
     (void)arg;
     for (int i = 0; i < b->n; i++) {
-        const rd_kafka_topic_partition_t *p = b->of[i];
-        if (p->err == NO_LEADER && p->offset != RD_KAFKA_OFFSET_INVALID) {
+        const struct partition_offset *p = b->of[i];
+        if (p->error == NO_LEADER && p->offset != OFFSET_UNSET) {
             topic.partitions[topic.n_partitions++] =
                 (struct delete_records_request_partition){
                     p->partition, dry ? NO_OFFSET : p->offset};
@@ -306,21 +302,21 @@ static void trim(struct where_batch *b, void *arg)
     for (int i = 0; i < out.topics->n_partitions; i++) {
         const struct delete_records_response_partition *d =
             &out.topics->partitions[i];
-        rd_kafka_topic_partition_t *p =
+        struct partition_offset *p =
             where_batch_find(b, topic.name, d->partition_index);
         if (p != NULL && dry && d->error_code == KAFKA_OFFSET_OUT_OF_RANGE) {
-            p->err = RD_KAFKA_RESP_ERR_NO_ERROR;
+            p->error = KAFKA_NONE;
         } else if (p != NULL && !client_leader_moved(d->error_code)) {
             p->offset = d->low_watermark;
-            p->err = d->error_code;
+            p->error = d->error_code;
         }
     }
 }
 
-static bool lacks_leader(const rd_kafka_topic_partition_list_t *list)
+static bool lacks_leader(const struct offset_list *list)
 {
-    for (int i = 0; i < list->cnt; i++) {
-        if (list->elems[i].err == NO_LEADER) {
+    for (int i = 0; i < list->n; i++) {
+        if (list->items[i].error == NO_LEADER) {
             return true;
         }
     }
@@ -332,25 +328,24 @@ static bool lacks_leader(const rd_kafka_topic_partition_list_t *list)
 static int trim_topic(const struct cli *cli, const struct risk_preview *preview)
 {
     int status;
-    rd_kafka_topic_partition_list_t *list =
+    struct offset_list *list =
         where_partitions(cli, cli_argument(cli, 0), &status);
     if (list == NULL) {
         return status;
     }
-    rd_kafka_topic_partition_list_sort(list, NULL, NULL);
-    for (int i = 0; i < list->cnt; i++) {
-        list->elems[i].err = NO_LEADER;
-        list->elems[i].offset = RD_KAFKA_OFFSET_INVALID;
+    offset_list_sort(list);
+    for (int i = 0; i < list->n; i++) {
+        list->items[i].error = NO_LEADER;
+        list->items[i].offset = OFFSET_UNSET;
     }
-    rd_kafka_topic_partition_list_t *starts =
-        rd_kafka_topic_partition_list_copy(list);
+    struct offset_list *starts = offset_list_copy(list);
     do {
         place(cli, starts, list);
         where_each_leader(cli, list, trim, NULL);
     } while (lacks_leader(list) && client_pause(cli));
     status = print_trimmed(cli, preview, starts, list);
-    rd_kafka_topic_partition_list_destroy(starts);
-    rd_kafka_topic_partition_list_destroy(list);
+    offset_list_free(starts);
+    offset_list_free(list);
     return status;
 }
 
@@ -366,16 +361,17 @@ static int show_risks_of_trim(const struct cli *cli,
         return EXIT_DONE;
     }
     risks_free(preview);
-    rd_kafka_topic_partition_list_t *list =
+    struct offset_list *list =
         where_partitions(cli, cli_argument(cli, 0), &status);
     if (list == NULL) {
         return status;
     }
-    where_place(cli, NULL, where_option(cli, "before", ""), list, false);
+    where_place(cli, WHERE_UNCOMMITTED, where_option(cli, "before", ""), list,
+                false);
     risks_limit(preview,
                 risks_add(preview, PREVIEW_TRIM_TOPIC, cli_argument(cli, 0)),
                 list);
-    rd_kafka_topic_partition_list_destroy(list);
+    offset_list_free(list);
     risks_show(cli, preview);
     return EXIT_DONE;
 }

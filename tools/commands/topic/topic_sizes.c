@@ -34,7 +34,7 @@ static void add_topic(json_t *sizes,
 }
 
 static void add_broker(const struct cli *cli,
-                       const struct rd_kafka_metadata_broker *broker,
+                       const struct metadata_response_broker *broker,
                        const struct describe_log_dirs_request *request,
                        json_t *sizes)
 {
@@ -48,7 +48,7 @@ static void add_broker(const struct cli *cli,
         .timeout_ms = left_ms < BROKER_MS ? left_ms : BROKER_MS,
         .api = API_DESCRIBE_LOG_DIRS,
         .version = VERSION};
-    address_write(broker->host, broker->port, address);
+    address_write_wire(broker->host, broker->port, address);
     if (client_request(&call, request, &arena, &response)) {
         for (int d = 0; d < response.n_results; d++) {
             for (int t = 0; t < response.results[d].n_topics; t++) {
@@ -60,27 +60,27 @@ static void add_broker(const struct cli *cli,
 }
 
 static struct describe_log_dirs_request request_for(
-    struct arena *arena, const struct rd_kafka_metadata_topic *topics, int n)
+    struct arena *arena, const struct metadata_response_topic *topics, int n)
 {
     struct describe_log_dirs_request request = {.n_topics = n,
                                                 .include_remote_sizes = true};
     request.topics = arena_array(arena, (size_t)n, sizeof *request.topics);
     for (int t = 0; t < n; t++) {
         struct describe_log_dirs_request_topic *to = &request.topics[t];
-        to->topic = wire_str_of(topics[t].topic);
-        to->n_partitions = topics[t].partition_cnt;
+        to->topic = topics[t].name;
+        to->n_partitions = topics[t].n_partitions;
         to->partitions = arena_array(arena, (size_t)to->n_partitions,
                                      sizeof *to->partitions);
         for (int i = 0; i < to->n_partitions; i++) {
-            to->partitions[i] = topics[t].partitions[i].id;
+            to->partitions[i] = topics[t].partitions[i].partition_index;
         }
     }
     return request;
 }
 
 json_t *topic_sizes_request(const struct cli *cli,
-                            const struct rd_kafka_metadata *cluster,
-                            const struct rd_kafka_metadata_topic *topics, int n,
+                            const struct metadata_response *cluster,
+                            const struct metadata_response_topic *topics, int n,
                             bool always)
 {
     json_t *sizes = json_object();
@@ -90,7 +90,7 @@ json_t *topic_sizes_request(const struct cli *cli,
     }
     arena_init(&arena, 0);
     struct describe_log_dirs_request request = request_for(&arena, topics, n);
-    for (int i = 0; i < cluster->broker_cnt; i++) {
+    for (int i = 0; i < cluster->n_brokers; i++) {
         add_broker(cli, &cluster->brokers[i], &request, sizes);
     }
     arena_free(&arena);

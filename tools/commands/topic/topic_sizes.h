@@ -5,16 +5,16 @@
 #define TOOLS_COMMANDS_TOPIC_TOPIC_SIZES_H
 
 #include <jansson.h>
-#include <librdkafka/rdkafka.h>
 
+#include "schema/metadata.h"
 #include "tools/cli/cli.h"
 
 /* Requests the sizes of `n` topics of `cluster`, unless the output format shows
  * no sizes and `always` is false. The result is for the functions below, and
  * freed with json_decref. */
 json_t *topic_sizes_request(const struct cli *cli,
-                            const struct rd_kafka_metadata *cluster,
-                            const struct rd_kafka_metadata_topic *topics, int n,
+                            const struct metadata_response *cluster,
+                            const struct metadata_response_topic *topics, int n,
                             bool always);
 /* Sets the row's "bytes" (one copy of the records) and "disk_bytes" (all
  * replicas that were reported) for `n` partitions from `first` on. Both are
