@@ -78,12 +78,8 @@ def test_declared_permissions_are_the_ones_that_handlers_check():
         for operation in p.operations
         if len(p.resources) == 1 and not p.note
     }
-    # Their cases do not show these denials.
-    assert declared - matters == {
-        ("add_partitions_to_txn", "not_t_write"),
-        ("add_partitions_to_txn", "not_x_write"),
-        ("share_group_describe", "not_t_describe"),
-    }
+    # Its case has no members, whose topics would show this denial.
+    assert declared - matters == {("share_group_describe", "not_t_describe")}
 
 
 def test_every_changing_command_is_listed():

@@ -117,7 +117,7 @@ def told(value):
     """Error codes and operations with what they are about, as text."""
     label = "/".join(str(value[k]) for k in LABELS if value.get(k) not in (None, ""))
     text = label + "=" if label else ""
-    text += str(value.get("error_code", ""))
+    text += str(value.get("error_code", value.get("partition_error_code", "")))
     if value.get("acknowledge_error_code"):
         text += " acknowledged %d" % value["acknowledge_error_code"]
     for name, part in value.items():

@@ -113,14 +113,20 @@ static void prepare(struct request *rq, struct adding *a)
     a->step.req.partitions = to;
     a->step.req.n_partitions = (int)n;
     a->step.req.missing = api_alloc(rq, n, sizeof *a->step.req.missing);
+    /* As in Kafka, a denied id takes precedence over the topics' errors. */
+    enum kafka_error denied = access_transactional_id(
+        rq, operation(rq), a->step.req.transactional_id);
     int i = 0;
     for (int t = 0; t < a->n_topics; t++) {
         for (int p = 0; p < a->topics[t].n_partitions; p++, i++) {
             const struct image_topic *topic = NULL;
             to[i] = (struct transaction_partition){a->topics[t].name,
                                                    a->topics[t].partitions[p]};
-            a->errors[i] = access_partition(rq, operation(rq), to[i].topic,
-                                            NULL, to[i].partition, &topic);
+            a->errors[i] =
+                denied != KAFKA_NONE
+                    ? denied
+                    : access_partition(rq, operation(rq), to[i].topic, NULL,
+                                       to[i].partition, &topic);
             if (a->errors[i] == KAFKA_NONE && topic->internal &&
                 rq->api_version < BATCH_VERSION) {
                 a->errors[i] = KAFKA_TOPIC_AUTHORIZATION_FAILED;
