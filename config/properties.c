@@ -315,7 +315,7 @@ static bool latin1_decode(const char *p, size_t n, char *out, size_t *n_out)
 }
 
 /* Returns a warning about syntax that means something else in other file
- * formats. */
+ * formats. Call it before unescaping: an escaped character is intended. */
 static const char *warning_for(const char *key, const char *value)
 {
     static const char no_break[] = "\xc2\xa0";
@@ -374,12 +374,14 @@ static void read_line(struct reading *g, struct properties_line *line)
     line->continued = g->r.next_line > g->r.line + 1;
     memcpy(g->key, text, key_n);
     memcpy(g->value, text + value_at, n - value_at);
+    g->key[key_n] = g->value[n - value_at] = '\0';
+    const char *warning = warning_for(g->key, g->value);
     line->problem = unescape(g->key, key_n);
     if (line->problem == NULL) {
         line->problem = unescape(g->value, n - value_at);
     }
     if (line->problem == NULL && line->doubt == NULL) {
-        line->doubt = warning_for(g->key, g->value);
+        line->doubt = warning;
     }
     line->key = g->key;
     line->value = g->value;

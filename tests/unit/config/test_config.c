@@ -390,6 +390,8 @@ START_TEST(test_parse__what_was_not_meant_is_told)
     ck_assert_ptr_nonnull(
         strstr(warnings, "file line 1: the # and the text after it"));
     warnings[0] = '\0';
+    ck_assert_int_eq(parse("log.dirs=\\\"/data \\#1\\\""), ERR_OK);
+    ck_assert_str_eq(warnings, "");
     ck_assert_int_eq(parse("broker.rack=r\xc2\xa0"
                            "1"),
                      ERR_OK);
