@@ -89,10 +89,14 @@ static void broker_text(const struct tls_failure *f, char *out, size_t size)
                  "renew it");
     } else if (f->reason == SSL_R_SSLV3_ALERT_UNSUPPORTED_CERTIFICATE) {
         snprintf(out, size, "the certificate of this broker is %s", one_sided);
-    } else if (is_certificate_alert(f->reason)) {
+    } else if (f->reason == SSL_R_TLSV1_ALERT_UNKNOWN_CA) {
         snprintf(out, size,
                  "the peer rejected the certificate of this broker: add its CA "
                  "to the peer's truststore");
+    } else if (is_certificate_alert(f->reason)) {
+        snprintf(out, size,
+                 "the peer rejected the certificate of this broker: check its "
+                 "subjectAltName, and see the peer's log for the reason");
     } else if (f->reason == SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE) {
         snprintf(out, size,
                  "the peer presented no certificate, but brokers must "
