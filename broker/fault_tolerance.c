@@ -7,8 +7,8 @@
 #include "base/mem.h"
 
 const char *const tolerance_warning_names[TOLERANCE_WARNINGS] = {
-    "internal-topic", "one-replica", "two-replicas",
-    "crowded-rack",   "few-racks",   "voters"};
+    "internal-topic", "one-replica", "two-replicas", "crowded-rack",
+    "few-racks",      "voters",      "min-insync"};
 
 /* ---- majorities ---------------------------------------------------------- */
 /* -1 for a broker that is not registered. */
@@ -36,12 +36,12 @@ static int left_without_a_rack(const struct fault_tolerance *t,
 }
 
 /* Judges a Raft group of `size` voters, of which `working` are in sync. */
-static void add_group(struct fault_tolerance *t, int size,
+static void add_group(struct fault_tolerance *t, int size, int min_isr,
                       const node_id *working, int n)
 {
-    t->survives_broker &= !stop_loses_majority(size, n - 1);
-    t->survives_rack &=
-        !stop_loses_majority(size, left_without_a_rack(t, working, n));
+    int left = left_without_a_rack(t, working, n);
+    t->survives_broker &= !stop_loses_majority(size, n - 1) && n > min_isr;
+    t->survives_rack &= !stop_loses_majority(size, left) && left >= min_isr;
 }
 
 static bool is_crowded(const struct fault_tolerance *t, const node_id *nodes,
@@ -112,14 +112,14 @@ void fault_tolerance_begin(struct fault_tolerance *t,
             working[n_working++] = brokers[i].node;
         }
     }
-    add_group(t, t->n_voters, working, n_working);
+    add_group(t, t->n_voters, 1, working, n_working);
     t->voters_crowded = is_crowded(t, voters, t->n_voters);
 }
 
 /* ---- partitions ---------------------------------------------------------- */
 void fault_tolerance_add_partition(struct fault_tolerance *t, const char *topic,
                                    bool internal, int32_t partition,
-                                   const struct partition_facts *p)
+                                   const struct partition_facts *p, int min_isr)
 {
     node_id working[GROUP_REPLICAS_MAX] = {0};
     int n = 0;
@@ -132,8 +132,15 @@ void fault_tolerance_add_partition(struct fault_tolerance *t, const char *topic,
             }
         }
     }
-    add_group(t, p->n_replicas, working, n);
+    add_group(t, p->n_replicas, min_isr, working, n);
     if (p->n_replicas >= 3 && !is_crowded(t, p->replicas, p->n_replicas)) {
+        int left = t->n_racks > 1
+                       ? left_without_a_rack(t, p->replicas, p->n_replicas)
+                       : p->n_replicas - 1;
+        if (left < min_isr) {
+            partition_examples_add(&t->found[TOLERANCE_MIN_ISR], topic,
+                                   partition);
+        }
         return;
     }
     enum tolerance_warning kind =
@@ -217,5 +224,10 @@ void fault_tolerance_finish(struct fault_tolerance *t, struct arena *arena)
                "balance`."
              : "Add or undrain a broker in a third rack, then run `flotilla "
                "cluster balance`.");
+    warn(t, arena, TOLERANCE_MIN_ISR,
+         t->n_racks > 1 ? "broker or rack" : "broker",
+         "whose min.insync.replicas is above the majority",
+         "That adds no durability. For three replicas, "
+         "run `flotilla config set --topic TOPIC min.insync.replicas=2`.");
     t->warnings[TOLERANCE_VOTERS] = voters_warning(t);
 }

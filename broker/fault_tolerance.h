@@ -1,10 +1,10 @@
 /* Decides whether the cluster would survive the loss of any one broker, and of
  * any one rack: whether every partition and the metadata group would keep a
- * majority, and the lost brokers could rejoin. Pure. The results never make a
- * cluster unhealthy.
+ * majority, each partition its min.insync.replicas, and the lost brokers could
+ * rejoin. Pure. The results never make a cluster unhealthy.
  *
  * The verdicts count only replicas that are in sync. The warnings are about
- * placement alone, and name the command that corrects it. */
+ * placement and settings, and name the command that corrects it. */
 #ifndef BROKER_FAULT_TOLERANCE_H
 #define BROKER_FAULT_TOLERANCE_H
 
@@ -26,6 +26,8 @@ enum tolerance_warning {
     TOLERANCE_CROWDED,   /* a rack has too many replicas; moves can fix that */
     TOLERANCE_FEW_RACKS, /* the same, but the brokers allow nothing better */
     TOLERANCE_VOTERS,
+    TOLERANCE_MIN_ISR, /* the placement is right, but too many must be in sync
+                        */
     TOLERANCE_WARNINGS
 };
 extern const char *const tolerance_warning_names[TOLERANCE_WARNINGS];
@@ -52,7 +54,8 @@ void fault_tolerance_begin(struct fault_tolerance *t,
                            const struct tolerance_broker *brokers, int n);
 void fault_tolerance_add_partition(struct fault_tolerance *t, const char *topic,
                                    bool internal, int32_t partition,
-                                   const struct partition_facts *p);
+                                   const struct partition_facts *p,
+                                   int min_isr);
 /* Writes the warnings. A cluster of fewer than three brokers gets none. */
 void fault_tolerance_finish(struct fault_tolerance *t, struct arena *arena);
 

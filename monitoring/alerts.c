@@ -75,8 +75,8 @@ const struct alert alerts[] = {
     {"FlotillaNotFaultTolerant",
      "max by (of) (flotilla_cluster_survives_loss) == 0", "30m", "warning",
      "The cluster would not survive the loss of one {{ $labels.of }}",
-     "Partitions or the controller would have no majority, or a broker could "
-     "not restart. `flotilla cluster health` gives the cause and the remedy."},
+     "Partitions or the controller would have too few replicas, or a broker "
+     "could not restart. `flotilla cluster health` gives the cause and the remedy."},
     {"FlotillaIsrFlaps",
      "changes(flotilla_isr_changes_total{change=\"shrink\"}[30m]) > 4 and "
      "increase(flotilla_isr_changes_total{change=\"shrink\"}[10m]) > 0", "15m",

@@ -724,9 +724,10 @@ const struct metric metrics[] = {
      "broker sees it. `flotilla cluster health` has the details.",
      cluster_problems},
     {"flotilla_cluster_survives_loss", GAUGE, {"of"}, "min", NULL,
-     "1 if every partition and the controller would keep a majority without "
-     "any one broker, or any one rack, and every broker could restart. Absent "
-     "with fewer than three brokers, and for racks if there is only one.", survives_loss},
+     "1 if every partition and the controller would keep a majority, and "
+     "min.insync.replicas, without any one broker or any one rack, and every "
+     "broker could restart. Absent with fewer than three brokers, and for "
+     "racks if there is only one.", survives_loss},
     {"flotilla_broker_unfit", GAUGE, {"broker", "cause"}, "max", NULL,
      "1 for each broker that is unfit to lead, until its backoff ends. Absent "
      "for the others.", unfit},

@@ -44,7 +44,7 @@ static bool is_being_added(const struct image_move *move, node_id node)
 }
 
 static void add_partition(struct broker_shard *s, struct health_walk *w,
-                          const struct image_topic *t)
+                          const struct image_topic *t, int min_isr)
 {
     const struct partition_id id = {.topic = t->id, .partition = w->partition};
     const struct image_partition *p = &t->partitions[id.partition];
@@ -70,16 +70,9 @@ static void add_partition(struct broker_shard *s, struct health_walk *w,
         }
     }
     partition_facts_exclude(&f, is_silent, s);
-    int min_isr = 0;
-    if (f.n_isr < f.n_replicas) {
-        min_isr = atoi(config_topic_effective(
-            s->image, t, broker_current_config(s->broker),
-            broker_node(s->broker),
-            config_key_find(CONFIG_TOPIC, "min.insync.replicas"), &(int){0}));
-    }
     cluster_health_add_partition(&w->health, t->name, id.partition, f, min_isr);
     fault_tolerance_add_partition(w->tolerance, t->name, t->internal,
-                                  id.partition, &f);
+                                  id.partition, &f, min_isr);
     if (w->visit != NULL) {
         w->visit(w->arg, t, id.partition, &f);
     }
@@ -175,9 +168,12 @@ int shard_health_step(struct broker_shard *s, struct health_walk *w)
     int32_t n =
         w->visible == NULL || w->visible(w->arg, t) ? t->n_partitions : 0;
     w->partition = strcmp(w->topic, t->name) == 0 ? w->partition : 0;
+    int min_isr = atoi(config_topic_effective(
+        s->image, t, broker_current_config(s->broker), broker_node(s->broker),
+        config_key_find(CONFIG_TOPIC, "min.insync.replicas"), &(int){0}));
     for (; w->partition < n && work <= PARTITIONS_PER_STEP;
          w->partition++, work++) {
-        add_partition(s, w, t);
+        add_partition(s, w, t, min_isr);
     }
     /* Save the position. When the topic is finished, append a space, so that
      * the next search by name finds the following topic. */

@@ -10,20 +10,28 @@ static const struct {
     const char *racks, *voters, *replicas;
     bool broker, rack;
     int warning; /* -1: none */
+    int min_isr;
 } cases[] = {
-    {"abc", "vvv", "rrr", true, true, -1},
-    {"abc", "vvv", "rrx", false, false, -1},
-    {"abc", "vvx", "rrr", false, false, -1},
-    {"aaa", "vvv", "rrr", true, false, -1},
-    {"a", "v", "r", false, false, -1},
-    {"abc", "vvv", "r..", false, false, TOLERANCE_ONE_REPLICA},
-    {"abc", "vvv", "rr.", false, false, TOLERANCE_TWO_REPLICAS},
-    {"abc", "v..", "rrr", false, false, TOLERANCE_VOTERS},
-    {"aabc", "v.vv", "rrr.", true, false, TOLERANCE_CROWDED},
-    {"aabc", "v.vv", "rrrr", true, false, TOLERANCE_FEW_RACKS},
-    {"aaabc", "vvvvv", "r..rr", true, false, TOLERANCE_VOTERS},
-    {"aabbc", "vvvvv", "rrrrr", true, true, -1},
-    {"aabbc", "vvvvv", "rrrrx", true, false, -1},
+    {"abc", "vvv", "rrr", true, true, -1, 1},
+    {"abc", "vvv", "rrx", false, false, -1, 1},
+    {"abc", "vvx", "rrr", false, false, -1, 1},
+    {"aaa", "vvv", "rrr", true, false, -1, 1},
+    {"a", "v", "r", false, false, -1, 1},
+    {"abc", "vvv", "r..", false, false, TOLERANCE_ONE_REPLICA, 1},
+    {"abc", "vvv", "rr.", false, false, TOLERANCE_TWO_REPLICAS, 1},
+    {"abc", "v..", "rrr", false, false, TOLERANCE_VOTERS, 1},
+    {"aabc", "v.vv", "rrr.", true, false, TOLERANCE_CROWDED, 1},
+    {"aabc", "v.vv", "rrrr", true, false, TOLERANCE_FEW_RACKS, 1},
+    {"aaabc", "vvvvv", "r..rr", true, false, TOLERANCE_VOTERS, 1},
+    {"aabbc", "vvvvv", "rrrrr", true, true, -1, 1},
+    {"aabbc", "vvvvv", "rrrrx", true, false, -1, 1},
+    {"abc", "vvv", "rrr", true, true, -1, 2},
+    {"abc", "vvv", "rrr", false, false, TOLERANCE_MIN_ISR, 3},
+    {"aaa", "vvv", "rrr", false, false, TOLERANCE_MIN_ISR, 5},
+    {"aaaaa", "vvvvv", "rrrrr", true, false, -1, 4},
+    {"aaaaa", "vvvvv", "rrrrx", false, false, -1, 4},
+    {"aabbc", "vvvvv", "rrrrr", true, true, -1, 3},
+    {"aabbc", "vvvvv", "rrrrr", true, false, TOLERANCE_MIN_ISR, 4},
 };
 
 TEST(test_fault_tolerance__table, 0, sizeof cases / sizeof *cases)
@@ -49,7 +57,8 @@ TEST(test_fault_tolerance__table, 0, sizeof cases / sizeof *cases)
         }
     }
     fault_tolerance_begin(&t, brokers, n);
-    fault_tolerance_add_partition(&t, "orders", false, 0, &p);
+    fault_tolerance_add_partition(&t, "orders", false, 0, &p,
+                                  cases[_i].min_isr);
     fault_tolerance_finish(&t, &arena);
     ck_assert_int_eq(t.survives_broker, cases[_i].broker);
     ck_assert_int_eq(t.survives_rack, cases[_i].rack);

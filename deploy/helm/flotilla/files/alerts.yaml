@@ -89,7 +89,7 @@ groups:
       severity: warning
     annotations:
       summary: 'The cluster would not survive the loss of one {{ $labels.of }}'
-      description: 'Partitions or the controller would have no majority, or a broker could not restart. `flotilla cluster health` gives the cause and the remedy.'
+      description: 'Partitions or the controller would have too few replicas, or a broker could not restart. `flotilla cluster health` gives the cause and the remedy.'
   - alert: FlotillaIsrFlaps
     expr: 'changes(flotilla_isr_changes_total{change="shrink"}[30m]) > 4 and increase(flotilla_isr_changes_total{change="shrink"}[10m]) > 0'
     for: 15m
