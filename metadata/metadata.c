@@ -628,6 +628,9 @@ static enum err begin(struct metadata *m)
             m->options.dir);
         e = ERR_REFUSED;
     }
+    if (e == ERR_OK && m->identity.state == IDENTITY_EMPTY) {
+        e = quorum_recovery_discard(m, why, sizeof why);
+    }
     if (e == ERR_OK && m->identity.state == IDENTITY_EMPTY &&
         !formation_is_alone(m)) {
         e = formation_new(m, why, sizeof why);

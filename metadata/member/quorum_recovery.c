@@ -67,6 +67,26 @@ void quorum_recovery_load(struct metadata *m)
     mem_free(path);
 }
 
+enum err quorum_recovery_discard(struct metadata *m, char *why, size_t why_size)
+{
+    ASSERT(m->identity.state == IDENTITY_EMPTY);
+    char *path = path_of(m->options.dir);
+    enum err e = env_file_unlink(m->env, path);
+    if (e == ERR_OK) {
+        log_warn("metadata",
+                 "forced recovery cancelled: this broker has no "
+                 "metadata to recover");
+    } else if (e == ERR_NOT_FOUND) {
+        e = ERR_OK;
+    } else {
+        snprintf(why, why_size,
+                 "cannot remove the forced recovery marker %s: %s", path,
+                 err_text(e));
+    }
+    mem_free(path);
+    return e;
+}
+
 struct removal {
     struct env_work work;
     struct metadata *m;

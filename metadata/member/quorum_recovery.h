@@ -7,6 +7,7 @@
 
 #include <stdbool.h>
 
+#include "base/err.h"
 #include "base/types.h"
 
 struct metadata;
@@ -26,6 +27,10 @@ struct buffer;
 /* Reads QUORUM_RECOVERY_FILE at startup, with blocking I/O. The metadata group
  * must be open. */
 void quorum_recovery_load(struct metadata *m);
+/* Removes QUORUM_RECOVERY_FILE from a directory that belongs to no cluster yet,
+ * with blocking I/O. It would otherwise force a recovery at a later start. */
+enum err quorum_recovery_discard(struct metadata *m, char *why,
+                                 size_t why_size);
 /* Advances the recovery; called on every heartbeat interval. */
 void quorum_recovery_step(struct metadata *m);
 /* Whether the controller may issue replica and producer ids; checked before

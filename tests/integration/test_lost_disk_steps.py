@@ -5,6 +5,7 @@ import re
 import shutil
 import signal
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 from command_line import tool
@@ -69,9 +70,21 @@ def test_one_lost_disk(cluster: Members) -> None:
     config = cluster.path(1, "server.properties")
     done = capture([cluster.binary, "cluster", "force-recover", "--yes", "--config", config])
     assert done.returncode == 4 and "no metadata to recover" in str(done.stderr), done
+    marker = Path(cluster.path(1, "data"), "force-recover")
+    marker.write_text("0\n")  # as the command of release 0.6.0 did
     cluster.restart(1)
     follow(cluster, ["node replace-disk 1"], 1)
+    assert not marker.exists()
     check_recovered(cluster)
+
+
+def test_a_broker_that_starts_without_a_majority(cluster: Members) -> None:
+    cluster.end_all([1, 2, 3])
+    cluster.restart(3)
+    health = [cluster.binary, "cluster", "health", "--wait", "1", "-b", cluster.address(3)]
+    health += ["--config", cluster.path(3, "server.properties")]
+    done = comes_to(lambda: capture(health, text=True), lambda done: "force-recover" in done.stderr)
+    assert done.returncode == 1 and "No broker responds" in done.stderr
 
 
 @pytest.mark.slow

@@ -1283,6 +1283,8 @@ START_TEST(test_lost_majority__its_ids_stay_given)
     struct asked a = {0}, ids = {0};
     struct broker *b = &brokers[2];
     three();
+    begin(&ids, b, ask_ids); /* the first producer id is random */
+    finish(&ids);
     sim_run_for(sim, 2 * SIM_S);
     sim_node_crash(b->node, SIM_DROP_ALL);
     create(&a, &brokers[0], "late", 20, 2);

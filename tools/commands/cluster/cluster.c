@@ -669,6 +669,8 @@ int cluster_health_run(struct cli *cli)
         print_health(cli, all);
         advertised_skip(); /* the reasons name such addresses */
         json_decref(all);
+    } else {
+        local_explain_silence(cli);
     }
     return status;
 }

@@ -90,6 +90,19 @@ bool local_lacks_controller(const char *data)
     return lacks;
 }
 
+void local_explain_silence(const struct cli *cli)
+{
+    char data[LIMIT_PATH];
+    if (local_find(cli, data) && local_lacks_controller(data)) {
+        (void)cli_fail(
+            cli, EXIT_FAILED,
+            "The broker on this machine is running, but has no "
+            "controller. Start the other brokers. If most of them "
+            "have permanently lost their disks, run `flotilla "
+            "cluster force-recover` on one that still has its disk.");
+    }
+}
+
 pid_t local_process(const char *data)
 {
     struct ucred peer;

@@ -21,6 +21,9 @@ bool local_find(const struct cli *cli, char data[LIMIT_PATH]);
 bool local_get(const char *data, const char *path, struct buffer *answer);
 /* Whether the broker responds that it has no contact with a controller. */
 bool local_lacks_controller(const char *data);
+/* For when no broker responds: a broker that starts without a controller does
+ * not open its listeners. Prints the remedy if the local one is such. */
+void local_explain_silence(const struct cli *cli);
 /* The broker's process id, or 0 if it is unknown, as in another container. */
 pid_t local_process(const char *data);
 
