@@ -216,6 +216,26 @@ class Changes(HelmSuite):
         expect(not before & pod_ids(), "a broker was not restarted")
         admin("topic", "delete", "pair", "--yes")
 
+    def strict_topic(self):
+        admin("topic", "create", "strict", "-p", "1", "-c", "min.insync.replicas=3")
+        expect(not query("cluster", "health")["survives_broker_loss"], "health ignores the topic")
+        warning = "acks=all writes fail while a broker restarts: strict/0"
+        helm_says(warning, *UPGRADE, "--set=podLabels.change=third", "--wait")
+        admin("topic", "delete", "strict", "--yes")
+
+    def failing_restart(self):
+        def await_warning(expected):
+            comes_to(lambda: "".join(query("cluster", "health", "--until-healthy")["warnings"]),
+                     lambda text: ("could not rejoin" in text) == expected, WAIT_S, 2)  # fmt: skip
+
+        broken = json.dumps({"stringData": {"tls.key": "not a key"}})
+        kubectl("patch", "secret", "flotilla-peer-tls", "--patch", broken)
+        await_warning(True)
+        rejected("could not rejoin", *UPGRADE)
+        self.issue_certificates()
+        await_warning(False)
+        helm(*UPGRADE)
+
     def declare(self, **values):
         """An upgrade with these values in place of the production example's."""
         return (*UPGRADE, "-f", self.node.write("values.json", values))
@@ -291,6 +311,8 @@ class Changes(HelmSuite):
             ("with another broker down, only restarts are rejected", self.broker_down),
             ("an upgrade undoes kubectl scale", self.scaled_by_hand),
             ("two replicas need forceUpdate", self.two_replicas),
+            ("min.insync.replicas=3 causes a warning", self.strict_topic),
+            ("a broker that could not rejoin is not restarted", self.failing_restart),
             ("removed access is reported, or pruned", self.access),
             ("a deleted topic is not recreated unless that is confirmed", self.deleted_topic),
         )

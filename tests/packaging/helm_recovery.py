@@ -10,11 +10,13 @@ import time
 from harness import capture, comes_to, expect, run, until
 from helm_cluster import (
     TIMEOUT,
+    UPGRADE,
     WAIT_S,
     HelmSuite,
     admin,
     client,
     expect_brokers,
+    helm,
     pod_ids,
     query,
 )
@@ -112,6 +114,22 @@ def type_in(pod, command):
         shell = ["kubectl", "exec", "-it", pod, "--", "sh", "-c", command]
         done = capture(shell, WAIT_S, stdin=stdin)
     expect(done.returncode == 0, f"{command}: {done.stdout} {done.stderr}")
+
+
+def recover_metadata(pod):
+    """For a broker that has started without a controller. False if another has a newer copy."""
+
+    def await_text(pattern, *command):
+        def output():
+            done = capture(["kubectl", *command], WAIT_S, text=True)
+            return done.stdout + done.stderr
+
+        return comes_to(output, lambda text: re.search(pattern, text), WAIT_S, 1)
+
+    recover = "flotilla cluster force-recover"
+    await_text(recover, "exec", pod, "--", "flotilla", "cluster", "health", "--wait=1")
+    kubectl("exec", pod, "--", *recover.split(), "--stop-broker", "--yes")
+    return "newer copy" not in await_text("newer copy|is now the controller", "logs", pod)
 
 
 class Recovery(HelmSuite):
@@ -287,6 +305,30 @@ class Recovery(HelmSuite):
         expect(snapshots() == backup, "the new cluster changed the old backup")
         return text
 
+    def first_three_volumes(self):
+        """The three empty brokers must not form a new cluster."""
+        self.remove_cluster()
+        self.node.add_volumes(5)
+        helm(*UPGRADE, "--set=replicaCount=5", "--set-json=topics=[]")
+        expect_brokers(5)
+        original = query("cluster", "status")["cluster"]
+        admin("topic", "create", "five", "-p", "1", "-r", "5")
+        kubectl("exec", "-i", "flotilla-0", "--", "flotilla", "produce", "five", stdin=b"kept\n")
+        expect_brokers(5)
+        kubectl("delete", "pvc", *(f"data-flotilla-{n}" for n in range(3)), "--wait=false")
+        kubectl("delete", "pods", "-l", "app.kubernetes.io/component=broker")
+        comes_to(lambda: kubectl("logs", "flotilla-0", status=None),
+                 lambda log: "but no controller responds" in log, WAIT_S, 1)  # fmt: skip
+        survivor = next(pod for pod in ("flotilla-4", "flotilla-3") if recover_metadata(pod))
+        for beginning in (
+            *(f"flotilla node replace-disk {node}" for node in (1, 2, 3)),
+            "flotilla partition force-recover",
+        ):
+            type_in(survivor, await_next_step(survivor, beginning))
+        expect_brokers(5)
+        expect(query("cluster", "status")["cluster"] == original, "the cluster is a new one")
+        expect(admin("consume", "five", "-e") == "kept\n", "the record is lost")
+
     def first_install(self):
         self.remove_cluster()
         version = (REPOSITORY / "VERSION").read_text().strip()
@@ -313,5 +355,6 @@ class Recovery(HelmSuite):
             ("every record was acknowledged and read, in order", self.finish_clients),
             ("one topic is restored beside its original", self.restore_topic),
             ("a new release is restored from the backup", self.restore_cluster),
+            ("five brokers recover from the loss of the first three", self.first_three_volumes),
             ("the manual's first commands install the defaults", self.first_install),
         )

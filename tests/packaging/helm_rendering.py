@@ -160,7 +160,8 @@ def template_hash():
 
 def majorities():
     """A broker is ready (r), ready and already updated (R), starting (s), down (d), or down and
-    already updated (D). A partition is its replicas and those in sync. None is an unknown one."""
+    already updated (D). A partition is its replicas, those in sync, and perhaps its
+    min.insync.replicas. None is an unknown one. A broker that is x could not rejoin."""
     for brokers, wanted, partition, status, text in (
         ("rrr", 3, ("123", "123"), 0, ""),
         ("drr", 3, ("123", "23"), 1, "Broker 1 is down or out of sync"),
@@ -182,6 +183,14 @@ def majorities():
         ("rrrrd", 3, ("125", "12"), 0, ""),  # The drain comes first.
         ("rrr", 3, ("124", "12"), 1, "Broker 4 is down"),  # It has no pod.
         ("rrr", 4, ("124", "12"), 0, ""),
+        ("rrr", 3, ("123", "123", 2), 0, ""),
+        ("rrr", 3, ("123", "123", 3), 0, "acks=all writes fail while a broker restarts: a/0."),
+        ("drr", 3, ("123", "23", 3), 1, "would stop a/0"),
+        ("rrrrr", 5, ("12345", "12345", 4), 0, ""),
+        ("drrrr", 5, ("12345", "2345", 4), 1, "would stop a/0."),
+        ("rrrrr", 5, ("12345", "2345", 4), 1, "Broker 1 is down or out of sync"),
+        ("rxx", 3, ("123", "123"), 1, "Brokers 2, 3 could not rejoin"),
+        ("rrrx", 3, ("123", "123"), 0, ""),  # It leaves.
         ("rrr", 3, None, 0, "only the pods' readiness"),
         ("drrrr", 5, None, 1, "Broker 1 is down"),
         ("ddd", 3, None, 0, "only the pods' readiness"),
@@ -189,13 +198,16 @@ def majorities():
         lines, objects = [], []
         for node, state in enumerate(brokers, 1):
             up, restarts = state not in "dD", state.islower() and node <= wanted
-            lines.append(f"pod {node} {up:d} {state in 'rR':d} {restarts:d}")
+            lines.append(f"pod {node} {up:d} {state in 'rRx':d} {restarts:d}")
             objects.append({"node": node, "state": "up" if up else "down", "voter": True})
         if partition:
-            replicas, in_sync = (list(map(int, ids)) for ids in partition)
+            replicas, in_sync = (list(map(int, ids)) for ids in partition[:2])
             row = {"partition": 0, "replicas": replicas, "in_sync": in_sync}
-            objects.append({"topic": "a", "partitions": [row]})
+            configs = [{"key": "min.insync.replicas", "value": str(n)} for n in partition[2:]]
+            objects.append({"topic": "a", "partitions": [row], "configs": configs})
             lines += json.dumps(objects, separators=(",", ":")).split("{")
+        if blocked := [str(node) for node, state in enumerate(brokers, 1) if state == "x"]:
+            lines.append(f"Brokers {', '.join(blocked)} could not rejoin the cluster.")
         command = ["busybox", "awk", "-v", f"wanted={wanted}", "-f", CHART + "/files/check.awk"]
         report = run(command, status=status, stdin="\n".join(lines).encode()).decode()
         expect(text in report if text else not report, f"{brokers} {partition}: {report}")
@@ -290,7 +302,7 @@ CHECKS = (
     ("without Helm, each change gets new jobs", jobs_without_helm),
     ("the job gets the options of apply", options_of_apply),
     ("the hook knows whether the pods will restart", template_hash),
-    ("an update is rejected only if a restart would cost a majority", majorities),
+    ("an update is rejected only if a restart would stop something", majorities),
     ("the registry has a service, and its names are allowed", registry),
     ("on OpenShift no pod has a fixed user or group", openshift),
     ("the network policy opens the peer port only to brokers", network_policy),

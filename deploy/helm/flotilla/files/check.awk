@@ -1,5 +1,5 @@
-# Reads what `pods` and `replicas` in `check` print. Exits with 1, and prints the reason, if a
-# rolling update would take the majority from a Raft group that has one now.
+# Reads what `pods`, `replicas` and `failing_restarts` in `check` print. Exits with 1, and prints the
+# reason, if a rolling update would stop a Raft group that works now, or a broker that cannot return.
 #
 # Kubernetes restarts the outdated pods from the last to the first. Before each restart it waits
 # until all later pods are ready, but it ignores the earlier ones.
@@ -24,8 +24,9 @@ function will_work(id, in_sync, stopped) {
     return id != stopped && ready[id] && is_up(id, in_sync)
 }
 
-# `needed` replicas must work during each restart. The default is a majority.
-function judge(group, replicas, in_sync, needed,    n, ids, i, k, up, working, missing) {
+# A majority, and at least `needed` replicas, must work during each restart. If `needed` means all of
+# them, the owner has chosen that writes pause.
+function judge(group, replicas, in_sync, needed,    n, ids, i, k, up, working, missing, pauses) {
     n = split(replicas, ids, ",")
     for (i = 1; i <= n; i++)
         up += is_up(ids[i] + 0, in_sync) ? 1 : 0
@@ -42,9 +43,12 @@ function judge(group, replicas, in_sync, needed,    n, ids, i, k, up, working, m
             else if (k != i)
                 missing = ids[k]
         }
-        if (working < (needed ? needed : int(n / 2) + 1))
+        if (2 * working <= n || (working < needed && needed < n && needed <= up))
             return note(n == 1 ? "one" : n == 2 ? "two" : missing, group)
+        pauses = needed >= n
     }
+    if (pauses)
+        note("all", group)
 }
 
 function note(cause, group) {
@@ -73,9 +77,24 @@ $1 == "pod" {
         voters = add(voters, value("node"))
 }
 /^"topic":/ { topic = value("topic") }
-/^"partition":/ { judge(topic "/" value("partition"), value("replicas"), value("in_sync")) }
+/^"partition":/ {
+    partitions[++n_partitions] = topic " " value("partition") " " value("replicas") " " value("in_sync")
+}
+/^"key":"min.insync.replicas"/ { min_isr[topic] = value("value") + 0 }
+/^Brokers? .* could not rejoin/ {
+    for (i = 2; $i != "could"; i++)
+        if (restarts[$i + 0]) {
+            print
+            failed++
+            break
+        }
+}
 
 END {
+    for (i = 1; i <= n_partitions; i++) {
+        split(partitions[i], p, " ")
+        judge(p[1] "/" p[2], p[3], p[4], min_isr[p[1]] + 0)
+    }
     if (voters != "") {
         judge("the controller", voters, voters)
     } else {
@@ -85,14 +104,19 @@ END {
     if ("one" in count)
         print "Warning: Partitions with one replica are unavailable while their broker restarts:",
             affected("one") "."
+    if ("all" in count)
+        print "Warning: min.insync.replicas needs all replicas, so acks=all writes fail while a broker",
+            "restarts:", affected("all") "."
+    delete count["one"]
+    delete count["all"]
     for (cause in count) {
         if (cause == "two")
             print "A restart would stop " affected(cause) ", because two replicas tolerate no failure.",
                 "Run 'flotilla-admin partition move TOPIC --factor 3' first, and set it in topics too."
-        else if (cause != "one")
+        else
             print "Broker " cause " is down or out of sync, so restarting another broker would stop",
                 affected(cause) ". Repair it first: 'flotilla-admin cluster health' shows how."
-        failed += cause != "one"
+        failed++
     }
     exit failed > 0
 }

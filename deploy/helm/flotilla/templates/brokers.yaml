@@ -13,6 +13,16 @@ spec:
   selector:
     matchLabels: {{- include "flotilla.brokerLabels" . | nindent 6 }}
 ---
+{{- /*
+The seeds after the first three. Without them, three empty brokers would form a new cluster while
+others still have data. They are not in the pod template, so that scaling restarts no pod.
+*/}}
+apiVersion: v1
+kind: ConfigMap
+metadata: {{- include "flotilla.metadata" (list . "-seeds") | nindent 2 }}
+data:
+  more: "{{ range untilStep 3 (min .Values.replicaCount 7 | int) 1 }},{{ include "flotilla.name" $ }}-{{ . }}.{{ include "flotilla.domain" $ }}:9093{{ end }}"
+---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata: {{- include "flotilla.metadata" (list . "") | nindent 2 }}
@@ -108,8 +118,12 @@ spec:
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            # A rollback to an older chart deletes the ConfigMap before it replaces the pods.
+            - name: MORE_SEEDS
+              valueFrom: {configMapKeyRef: {name: {{ include "flotilla.name" . }}-seeds, key: more, optional: true}}
+            # With the pod's own broker, which may be the only survivor.
             - name: FLOTILLA_BOOTSTRAP_SERVER
-              value: {{ include "flotilla.seeds" (list . 9092) }}
+              value: {{ include "flotilla.seeds" (list . 9092) }},$(POD_NAME).{{ include "flotilla.domain" . }}:9092
             {{- if .Values.tls.enabled }}
             - {name: FLOTILLA_PROFILE_FILE, value: /tmp/admin.properties}
             {{- end }}
