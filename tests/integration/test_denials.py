@@ -41,6 +41,30 @@ def test_a_denial_names_the_permission(start_cluster, port):
     assert denied.status_code == 403 and "`delete` on the topic" in denied.text
 
 
+def test_what_is_hidden_is_not_shown_as_absent(start_cluster, port):
+    cluster = start_cluster(
+        1,
+        f"schema.registry.listener=127.0.0.1:{port + 30}",
+        "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        "allow.everyone.if.no.acl.found=true",
+        "offsets.topic.replication.factor=1",
+    )
+    notices = {
+        "topic describe t": "Settings are shown only with `describe-configs`",
+        "group explain g": "Only topics that this user may describe",
+        "export": "Only the schemas of topics that this user may describe",
+    }
+    cluster.call("topic create t -p 1")
+    cluster.call("group reset-offsets g --topic t --to end --yes")
+    cluster.call("schema register u-value -", stdin=b'"string"')
+    assert [tool(cluster, line).stderr for line in notices] == [""] * len(notices)
+    cluster.call("acl allow ANONYMOUS describe topic:t")
+    cluster.call("acl allow another describe topic:*")
+    for line, notice in notices.items():
+        done = tool(cluster, line)
+        assert done.returncode == 0 and notice in done.stderr, (line, done.stderr)
+
+
 def test_a_password_in_a_url_is_hidden(start_cluster):
     cluster = start_cluster(1, REGISTRY)
     described = cluster.call("config get --node 1 -o json").decode()

@@ -168,7 +168,7 @@ static void explain(const struct discovery *d, struct registry_absence *absence)
              d->disabled ? "The brokers serve no schema registry, because "
                            "they have no " LISTENER_KEY "."
              : d->denied ? "Finding the cluster's schema registry requires "
-                           "DescribeConfigs on the cluster."
+                           "`describe-configs` on the cluster."
                          : "No broker reported the address of its schema "
                            "registry in time.");
 }

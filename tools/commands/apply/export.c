@@ -1,4 +1,6 @@
 /* `flotilla export`. */
+#include "tools/client/client.h"
+#include "tools/client/request.h"
 #include "tools/commands/apply/apply.h"
 #include "tools/commands/apply/load.h"
 #include "tools/commands/apply/schemas.h"
@@ -21,6 +23,12 @@ static int report_omitted(const struct cli *cli, struct spec *s, int status)
     if (s->filtered) {
         cli_fail(cli, status,
                  "Only the topics and groups that this user may describe were "
+                 "exported.");
+    }
+    if (s->has_section[SPEC_SCHEMA] &&
+        client_sees_some_topics(cli, client_lookup_ms(cli))) {
+        cli_fail(cli, status,
+                 "Only the schemas of topics that this user may describe were "
                  "exported.");
     }
     for (enum spec_kind kind = 0; kind < SPEC_KINDS; kind++) {

@@ -4,6 +4,8 @@
 
 #include "broker/lag.h"
 #include "tools/cli/row.h"
+#include "tools/client/client.h"
+#include "tools/client/request.h"
 #include "tools/commands/group/group_lag.h"
 #include "tools/commands/group/group_verbs.h"
 #include "tools/commands/group/membership.h"
@@ -75,5 +77,6 @@ int group_explain_run(struct cli *cli)
         print(cli, group);
     }
     json_decref(group);
+    client_tell_hidden(cli, client_lookup_ms(cli));
     return EXIT_DONE;
 }

@@ -334,9 +334,19 @@ static json_t *describe_configs(const struct cli *cli,
         names[i] = batch->topics[i].name.p;
     }
     if (configs_of_topics(cli, names, batch->n, NULL, &arena, &out, status)) {
+        static bool warned; /* once for all topics of the command */
         configs = json_object();
         for (int i = 0; i < out.n_results; i++) {
             struct wire_str name = out.results[i].resource_name;
+            if (!warned &&
+                out.results[i].error_code == KAFKA_TOPIC_AUTHORIZATION_FAILED) {
+                warned = true;
+                cli_fail(cli, EXIT_DONE,
+                         "Warning: Settings are shown only with "
+                         "`describe-configs` on the topic, which this user "
+                         "lacks for %s.",
+                         client_text(&arena, name));
+            }
             json_object_setn_new(configs, name.p, (size_t)name.n,
                                  config_rows(cli, &out.results[i]));
         }
