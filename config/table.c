@@ -620,6 +620,9 @@ const struct config_key config_broker_table[] = {
     STATIC("gateway.proxy.sources", LIST, "", INT64_MIN, INT64_MAX, NULL,
         "IP addresses or CIDR networks of load balancers that send the PROXY "
         "protocol to gateway listeners. They are trusted to name their clients."),
+    NO_OP("group.consumer.assignment.interval.ms", INT, "1000", false,
+        INT64_MIN, INT32_MAX, NULL,
+        "No effect: a consumer group's assignment is computed at once."),
     STATIC("group.consumer.assignors", LIST, "uniform,range", INT64_MIN,
         INT64_MAX, NULL,
         "The first entry, uniform or range, assigns the partitions of a "
@@ -657,6 +660,9 @@ const struct config_key config_broker_table[] = {
         INT32_MAX, NULL,
         "No effect: writes are batched while the previous fsync runs, "
         "without a timer."),
+    NO_OP("group.coordinator.cached.buffer.max.bytes", INT, "1048588", false,
+        INT64_MIN, INT32_MAX, NULL,
+        "No effect: the broker sizes the coordinator's buffers."),
     NO_OP("group.coordinator.new.enable", BOOLEAN, "true", true, INT64_MIN,
         INT64_MAX, NULL,
         "No effect: there is only one group coordinator implementation."),
@@ -1381,6 +1387,9 @@ const struct config_key config_broker_table[] = {
         "Number of threads that serve partitions. 0 keeps the data "
         "directory's number, or uses half of the cores for a new directory. "
         "A change redistributes the write-ahead logs at the next start."),
+    NO_OP("share.coordinator.cached.buffer.max.bytes", INT, "1048588", false,
+        INT64_MIN, INT32_MAX, NULL,
+        "No effect: share groups store their state in the partitions."),
     NO_OP("socket.listen.backlog.size", INT, "50", true, 1, INT32_MAX, NULL,
         "No effect: the broker uses a fixed, large backlog, which "
         "net.core.somaxconn caps."),

@@ -162,6 +162,12 @@ static void fetch_all(const struct group_partition *gp,
     mem_free(f.out);
 }
 
+bool offset_fetch_is_from_member(const struct coordinator_fetch *req)
+{
+    return req->member_epoch > 0 ||
+           (req->member_epoch == 0 && req->member_id.n > 0);
+}
+
 static void fetch_confirmed(struct replicated_read *read, const void *state)
 {
     struct coordinator_fetch *req = read->arg;

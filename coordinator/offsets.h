@@ -6,6 +6,9 @@
 #include "coordinator/impl.h"
 #include "coordinator/limits.h"
 
+/* The first OffsetCommit version with member epochs. */
+#define FIRST_COMMIT_WITH_EPOCHS 9
+
 /* Returns the committed offset, or NULL. `g` may be NULL. */
 struct committed_offset *offset_find(const struct classic_group *g,
                                      struct wire_str topic, int32_t partition);
@@ -16,6 +19,8 @@ const struct committed_offset *offsets_of_topic(
 /* Whether an open transaction has a new value for this offset. */
 bool offset_is_unstable(const struct group_partition *gp, struct wire_str group,
                         struct wire_str topic, int32_t partition);
+/* False for an admin client, even one that leaves the epoch at zero. */
+bool offset_fetch_is_from_member(const struct coordinator_fetch *req);
 /* The next functions append tombstones to the write `w`. */
 void offset_put_tombstone(struct replicated_write *w,
                           const struct classic_group *g,

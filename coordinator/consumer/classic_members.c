@@ -98,7 +98,7 @@ static void joined(struct coordinator_consumer_heartbeat *beat)
     req->out_protocol_type = ok ? TEXT("consumer") : WIRE_NULL_STR;
     req->protocol_name = ok ? req->protocols[0].name : WIRE_NULL_STR;
     req->leader = TEXT("");
-    req->out_member_id = ok ? beat->out_member_id : req->member_id;
+    req->out_member_id = ok ? beat->out_member_id : TEXT("");
     req->skip_assignment = false;
     req->n_members = 0;
     req->cb(req);
@@ -114,19 +114,18 @@ void classic_members_join(struct classic_group *g, struct coordinator_join *req)
     struct classic_subscription s;
     arena_init(&j->memory, 0);
     j->req = req;
-    enum kafka_error e =
-        !wire_str_is(req->protocol_type, "consumer") ||
-                !migrate_read_subscription(&j->memory, c->options.image,
-                                           req->protocols[0].metadata, &s)
-            ? KAFKA_INCONSISTENT_GROUP_PROTOCOL
-            : KAFKA_NONE;
-    if (e == KAFKA_NONE && req->member_id.n <= 0 && req->instance_id.n < 0 &&
+    bool may_join =
+        (c->options.groups_upgrade || c->options.groups_downgrade) &&
+        wire_str_is(req->protocol_type, "consumer");
+    if (may_join && req->member_id.n <= 0 && req->instance_id.n < 0 &&
         req->api_version >= 4) {
         char id[40];
         consumer_make_id(c, id);
         join_error(c, req, KAFKA_MEMBER_ID_REQUIRED, wire_str_of(id));
-    } else if (e != KAFKA_NONE) {
-        join_error(c, req, e, req->member_id);
+    } else if (!may_join ||
+               !migrate_read_subscription(&j->memory, c->options.image,
+                                          req->protocols[0].metadata, &s)) {
+        join_error(c, req, KAFKA_INCONSISTENT_GROUP_PROTOCOL, TEXT(""));
     } else {
         j->beat = (struct coordinator_consumer_heartbeat){
             .index = req->index,

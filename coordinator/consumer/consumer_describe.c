@@ -1,28 +1,50 @@
 /* ConsumerGroupDescribe. */
+#include <stdlib.h>
+
 #include "coordinator/consumer/consumer.h"
+
+/* A member owns a partition until it has revoked it. */
+static struct shares owned(struct arena *arena, const struct consumer_member *m)
+{
+    struct shares assigned = m->current.assigned;
+    struct shares revoking = m->current.revoking;
+    if (revoking.n == 0) {
+        return assigned;
+    }
+    int n = assigned.n + revoking.n;
+    struct share *all = arena_array(arena, (size_t)n, sizeof *all);
+    for (int i = 0; i < n; i++) {
+        all[i] =
+            i < assigned.n ? assigned.list[i] : revoking.list[i - assigned.n];
+    }
+    qsort(all, (size_t)n, sizeof *all, share_compare);
+    return (struct shares){.list = all, .n = n};
+}
 
 static void describe(const struct consumer_group *cg,
                      struct coordinator_consumer_describe *req)
 {
     size_t n = HASH_COUNT(cg->members);
+    struct arena arena = {0};
     struct coordinator_consumer_member *members =
-        mem_zalloc((n + 1) * sizeof *members);
+        arena_array(&arena, n + 1, sizeof *members);
     int i = 0, votes = 0;
     for (const struct consumer_member *m = cg->members; m != NULL;
          m = m->hh.next) {
         const struct consumer_subscription *s = &m->subscription;
+        struct shares assigned = owned(&arena, m);
         members[i++] = (struct coordinator_consumer_member){
             .member_id = bytes_text(&m->id),
             .instance_id = s->instance_id,
             .rack_id = s->rack_id,
             .client_id = s->client_id,
             .client_host = s->client_host,
-            .regex = s->regex,
+            .regex = s->regex.n < 0 ? WIRE_STR("") : s->regex,
             .epoch = m->current.epoch,
             .n_topics = s->n_topics,
             .topics = s->topics,
-            .n_assigned = m->current.assigned.n,
-            .assigned = m->current.assigned.list,
+            .n_assigned = assigned.n,
+            .assigned = assigned.list,
             .n_target = m->target.n,
             .target = m->target.list,
             .classic = consumer_is_classic(m),
@@ -40,7 +62,7 @@ static void describe(const struct consumer_group *cg,
         .members = members,
     };
     req->cb(req);
-    mem_free(members);
+    arena_free(&arena);
 }
 
 static void describe_confirmed(struct replicated_read *read, const void *state)

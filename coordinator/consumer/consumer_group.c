@@ -7,6 +7,7 @@
 #include "coordinator/consumer/heartbeat_interval.h"
 #include "coordinator/consumer/topic_pattern.h"
 #include "coordinator/limits.h"
+#include "coordinator/offsets.h"
 
 /* ---- members ------------------------------------------------------------- */
 struct consumer_member *consumer_find(const struct consumer_group *cg,
@@ -446,13 +447,14 @@ enum kafka_error consumer_check_commit(const struct consumer_group *cg,
     if (m == NULL) {
         return KAFKA_UNKNOWN_MEMBER_ID;
     }
-    /* Return STALE_MEMBER_EPOCH only for OffsetCommit 9 and later. A
-     * transactional producer would treat that error as fatal, whereas after
-     * ILLEGAL_GENERATION it can abort and continue. */
+    /* A transactional producer would treat STALE_MEMBER_EPOCH as fatal, whereas
+     * after ILLEGAL_GENERATION it can abort and continue. */
+    bool has_generation = consumer_is_classic(m) || req->transactional;
+    if (!has_generation && req->api_version < FIRST_COMMIT_WITH_EPOCHS) {
+        return KAFKA_UNSUPPORTED_VERSION;
+    }
     enum kafka_error stale =
-        consumer_is_classic(m) || req->transactional || req->api_version < 9
-            ? KAFKA_ILLEGAL_GENERATION
-            : KAFKA_STALE_MEMBER_EPOCH;
+        has_generation ? KAFKA_ILLEGAL_GENERATION : KAFKA_STALE_MEMBER_EPOCH;
     if (epoch > m->current.epoch || epoch < 0) {
         return stale;
     }
@@ -468,8 +470,8 @@ enum kafka_error consumer_check_commit(const struct consumer_group *cg,
 enum kafka_error consumer_check_fetch(const struct consumer_group *cg,
                                       const struct coordinator_fetch *req)
 {
-    if (req->member_id.n <= 0 || req->member_epoch < 0) {
-        return KAFKA_NONE; /* an admin client, not a member */
+    if (!offset_fetch_is_from_member(req)) {
+        return KAFKA_NONE;
     }
     const struct consumer_member *m = consumer_find(cg, req->member_id);
     return m == NULL                              ? KAFKA_UNKNOWN_MEMBER_ID

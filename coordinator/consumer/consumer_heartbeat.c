@@ -13,6 +13,9 @@
 #include "coordinator/consumer/topic_pattern.h"
 #include "coordinator/limits.h"
 
+/* As in Kafka, a new group has this epoch before its first member joins. */
+#define NEW_GROUP_EPOCH 1
+
 /* ---- requests ------------------------------------------------------------ */
 /* Whether the string is empty or all whitespace. A null string is not blank. */
 static bool is_blank(struct wire_str t)
@@ -336,7 +339,7 @@ static enum kafka_error heartbeat_decide(struct replicated_write *w,
         .write = w,
         .now_ms = env_wall_ms(gp->c->options.env),
         .cg = cg,
-        .epoch = cg == NULL ? 0 : cg->epoch,
+        .epoch = cg == NULL ? NEW_GROUP_EPOCH : cg->epoch,
         .target_epoch = cg == NULL ? 0 : cg->target_epoch,
         .topics_hash = cg == NULL ? 0 : cg->topics_hash,
         .id = req->out_member_id,

@@ -128,7 +128,8 @@ struct wire_bytes migrate_assignment(struct arena *a, const struct image *image,
     const struct shares *has = &m->current.assigned;
     struct consumer_protocol_assignment s = {
         .assigned_partitions =
-            arena_array(a, (size_t)has->n + 1, sizeof *s.assigned_partitions)};
+            arena_array(a, (size_t)has->n + 1, sizeof *s.assigned_partitions),
+        .user_data = {.n = -1}};
     int32_t *numbers = arena_array(a, (size_t)has->n + 1, sizeof *numbers);
     struct wire_reader r;
     struct wire_writer w;

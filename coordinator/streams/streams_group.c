@@ -1,10 +1,8 @@
 /* The records and states of streams groups, and the membership checks for
  * offset commits and fetches. */
 #include "coordinator/consumer/topic_set.h"
+#include "coordinator/offsets.h"
 #include "coordinator/streams/streams_impl.h"
-
-/* The first OffsetCommit version with member epochs. */
-#define FIRST_COMMIT_WITH_EPOCHS 9
 
 typedef struct streams_group_current_member_assignment_value current_record;
 
@@ -136,7 +134,7 @@ enum kafka_error streams_check_commit(const struct roster *r,
 enum kafka_error streams_check_fetch(const struct roster *r,
                                      const struct coordinator_fetch *req)
 {
-    if (req->member_id.n <= 0 || req->member_epoch < 0) {
+    if (!offset_fetch_is_from_member(req)) {
         return KAFKA_NONE;
     }
     const struct roster_member *m = roster_member(r, req->member_id);

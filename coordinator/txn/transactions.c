@@ -1205,10 +1205,10 @@ static void begin_id_scan(void *arg, void *state)
     }
 }
 
-/* An id outlives a short expiration time by at most that time again. */
+/* An id outlives a short expiration time by at most a quarter of it. */
 static void schedule_id_scan(struct transactions *ts)
 {
-    int64_t ms = ts->options.id_expiration_ms;
+    int64_t ms = ts->options.id_expiration_ms / 4;
     ts->forget_ms = env_now_ms(ts->options.env) +
                     (uint64_t)(ms < FORGET_MS ? ms : FORGET_MS);
 }

@@ -264,6 +264,13 @@ static enum err check_name(const struct decide *d, const char *name,
                       "Topic '%.200s' already exists.", name);
         return ERR_INVALID;
     }
+    if (strcmp(name, "__cluster_metadata") == 0) {
+        decide_refuse(result, KAFKA_INVALID_REQUEST,
+                      "Topic name '%s' is reserved for the cluster's metadata. "
+                      "Choose another name.",
+                      name);
+        return ERR_INVALID;
+    }
     if (alike != NULL && alike->topic != NULL) {
         decide_refuse(result, KAFKA_INVALID_TOPIC_EXCEPTION,
                       "Topic '%.90s' collides with %stopic: %.90s", name,

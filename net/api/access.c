@@ -124,12 +124,29 @@ static void count_denied(const struct request *rq, enum access op,
     }
 }
 
+/* Whether this version of the request identifies topics only by id. */
+static bool has_no_topic_names(const struct request *rq)
+{
+    switch (rq->api_key) {
+        case API_PRODUCE:
+        case API_FETCH:
+            return rq->api_version >= 13;
+        case API_OFFSET_COMMIT:
+        case API_OFFSET_FETCH:
+            return rq->api_version >= 10;
+        case API_TXN_OFFSET_COMMIT:
+            return rq->api_version >= 6;
+        default:
+            return false;
+    }
+}
+
 enum kafka_error access_topic(const struct request *rq, enum access op,
                               struct wire_str name, const struct uuid *id,
                               const struct image_topic **topic)
 {
     const struct image *image = rq->shard->image;
-    bool by_id = id != NULL && !uuid_is_zero(id);
+    bool by_id = id != NULL && (!uuid_is_zero(id) || has_no_topic_names(rq));
     *topic = by_id         ? image_topic_by_id(image, id)
              : name.n <= 0 ? NULL
                            : image_topic(image, name.p, (size_t)name.n);

@@ -42,9 +42,9 @@ struct name_list access_named_groups(const struct broker_shard *s,
 bool access_describes_every(const struct request *rq, enum acl_resource type);
 
 /* ---- topics -------------------------------------------------------------- */
-/* Authorizes `op` and finds the topic, by id if the id is not zero, and
- * otherwise by name. On failure, *topic is NULL and the error is
- * UNKNOWN_TOPIC_OR_PARTITION, UNKNOWN_TOPIC_ID or
+/* Authorizes `op` and finds the topic, by id if the id is not zero or the
+ * request has no names, and otherwise by name. On failure, *topic is NULL and
+ * the error is UNKNOWN_TOPIC_OR_PARTITION, UNKNOWN_TOPIC_ID or
  * TOPIC_AUTHORIZATION_FAILED. */
 enum kafka_error access_topic(const struct request *rq, enum access op,
                               struct wire_str name, const struct uuid *id,

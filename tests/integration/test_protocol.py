@@ -9,7 +9,8 @@ from members import Members
 from wire_client import LOAD_IN_PROGRESS, RETRIABLE, WireClient
 
 ILLEGAL_GENERATION, INVALID_REQUEST, TOPIC_DELETION_DISABLED, STALE_MEMBER_EPOCH = 22, 42, 73, 113
-UNKNOWN_MEMBER_ID, INVALID_REGULAR_EXPRESSION = 25, 128
+UNKNOWN_MEMBER_ID, UNSUPPORTED_VERSION, UNKNOWN_TOPIC_ID = 25, 35, 100
+UNKNOWN_TOPIC_OR_PARTITION, INVALID_REGULAR_EXPRESSION = 3, 128
 SMALL_INTERNAL_TOPICS = ["offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1"]
 
 
@@ -67,8 +68,86 @@ def test_stale_member_gets_an_error_that_its_request_version_defines(client):
     assert commit_error(client, "txn_offset_commit", 5, transactional_id="stale",
                         producer_id=producer["producer_id"],
                         producer_epoch=producer["producer_epoch"], **member) == ILLEGAL_GENERATION
-    assert commit_error(client, "offset_commit", 8, **member) == ILLEGAL_GENERATION
     assert commit_error(client, "offset_commit", 9, **member) == STALE_MEMBER_EPOCH
+
+
+def test_member_of_a_consumer_group_must_commit_with_version_9(client):
+    epoch = client.join("versions", "m", subscribed_topic_names=["left"])["member_epoch"]
+    member = {"group_id": "versions", "member_id": "m", "generation_id_or_member_epoch": epoch}
+    assert commit_error(client, "offset_commit", 8, **member) == UNSUPPORTED_VERSION
+    assert commit_error(client, "offset_commit", 9, **member) == 0
+
+
+@pytest.mark.parametrize(("epoch", "error"), [(-1, 0), (0, 0), (2, UNKNOWN_MEMBER_ID)])
+def test_offset_fetch_without_a_member_id(client, epoch, error):
+    client.join("nameless", "m", subscribed_topic_names=["left"])
+    group = {"group_id": "nameless", "member_id": "", "member_epoch": epoch, "topics": None}
+    assert client.request("offset_fetch", 9, groups=[group])["groups"][0]["error_code"] == error
+
+
+def test_described_member_has_the_partitions_that_it_must_still_revoke(client):
+    first = client.join("revokes", "a", subscribed_topic_names=["left"])
+    assert first["member_epoch"] == 2
+    client.join("revokes", "b", subscribed_topic_names=["left"])
+    told = client.request("consumer_group_heartbeat", 1, group_id="revokes", member_id="a",
+                          member_epoch=2, subscribed_topic_names=None, topic_partitions=None)
+    assert len(told["assignment"]["topic_partitions"][0]["partitions"]) == 2
+
+    member = client.describe("revokes")["members"][0]
+    assert member["assignment"]["topic_partitions"][0]["partitions"] == [0, 1, 2]
+    assert member["subscribed_topic_regex"] == ""
+
+
+def test_zero_topic_id_is_unknown(client):
+    client.join("zero", "m", subscribed_topic_names=["left"])
+    topics = [{"partitions": [{"partition_index": 0}]}]
+    committed = client.request("offset_commit", 10, group_id="zero-commit", topics=topics)
+    assert committed["topics"][0]["partitions"][0]["error_code"] == UNKNOWN_TOPIC_ID
+
+    group = {"group_id": "zero", "topics": [{"partition_indexes": [0]}]}
+    [topic] = client.request("offset_fetch", 10, groups=[group])["groups"][0]["topics"]
+    assert [p["error_code"] for p in topic["partitions"]] == [UNKNOWN_TOPIC_ID]
+
+
+def test_replica_of_an_unknown_partition_cannot_change_its_directory(client):
+    path = client.request("describe_log_dirs", 2, topics=None)["results"][0]["log_dir"]
+    topics = [{"name": "left", "partitions": [0, 3]}, {"name": "none", "partitions": [0]}]
+    response = client.request("alter_replica_log_dirs", 2, dirs=[{"path": path, "topics": topics}])
+    errors = [p["error_code"] for topic in response["results"] for p in topic["partitions"]]
+    assert errors == [0, UNKNOWN_TOPIC_OR_PARTITION, UNKNOWN_TOPIC_OR_PARTITION]
+
+
+@pytest.mark.parametrize("key", [
+    "group.consumer.assignment.interval.ms",
+    "group.coordinator.cached.buffer.max.bytes",
+    "share.coordinator.cached.buffer.max.bytes",
+])
+def test_kafkas_dynamic_coordinator_keys_can_be_set(client, key):
+    resource = {"resource_type": 4, "configs": [{"name": key, "value": "2000"}]}
+    response = client.request("incremental_alter_configs", 1, resources=[resource])
+    assert response["responses"][0]["error_code"] == 0
+
+
+def test_name_of_the_metadata_log_is_reserved(client):
+    topic = {"name": "__cluster_metadata", "num_partitions": 1, "replication_factor": 1}
+    response = client.request("create_topics", 7, topics=[topic], timeout_ms=10000)
+    assert response["topics"][0]["error_code"] == INVALID_REQUEST
+
+
+def test_duration_filter_lists_completed_transactions(client):
+    def listed(duration_ms):
+        response = client.request("list_transactions", 1, duration_filter=duration_ms)
+        states = response["transaction_states"]
+        return {t["transactional_id"]: t["transaction_state"] for t in states}
+
+    started = client.init_producer("ends")
+    producer = {key: started[key] for key in ("producer_id", "producer_epoch")}
+    assert listed(3_600_000)["ends"] == "Empty"
+    client.retrying(
+        lambda: client.request("end_txn", 5, transactional_id="ends", committed=False, **producer)
+    )
+    comes_to(lambda: listed(1), lambda states: states.get("ends") == "CompleteAbort", seconds=20)
+    assert "ends" not in listed(3_600_000)
 
 
 @pytest.mark.parametrize(("version", "error"), [(2, INVALID_REQUEST), (3, TOPIC_DELETION_DISABLED)])

@@ -90,10 +90,12 @@ static enum kafka_error part_error(struct request *rq, int dir,
     if (atomic_load(&data_dir(broker_data_dirs(b), dir)->failed)) {
         return KAFKA_KAFKA_STORAGE_ERROR;
     }
-    return topic == NULL || index < 0 || index >= topic->n_partitions ||
-                   !is_here(&topic->partitions[index], broker_node(b))
-               ? KAFKA_REPLICA_NOT_AVAILABLE
-               : KAFKA_NONE;
+    if (topic == NULL || index < 0 || index >= topic->n_partitions) {
+        return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+    }
+    return is_here(&topic->partitions[index], broker_node(b))
+               ? KAFKA_NONE
+               : KAFKA_REPLICA_NOT_AVAILABLE;
 }
 
 static void move_topic(struct move_call *call, int dir,

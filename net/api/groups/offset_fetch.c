@@ -308,7 +308,7 @@ static void prepare_group(struct fetch_call *call, int i, size_t n)
     for (int t = 0; t < in->n_topics; t++) {
         const struct offset_fetch_request_group_topic *ti = &in->topics[t];
         struct wire_str name = ti->name;
-        if (!uuid_is_zero(&ti->topic_id)) {
+        if (rq->api_version >= 10) {
             const struct image_topic *topic = NULL;
             if (access_topic(rq, ACCESS_DESCRIBE, name, &ti->topic_id,
                              &topic) != KAFKA_NONE) {

@@ -103,10 +103,6 @@ static const struct image_topic *topic_find(const struct fetch_call *call,
     }
     *error = access_topic(call->rq, follows ? ACCESS_GRANTED : ACCESS_READ,
                           name, id, &topic);
-    if (topic == NULL && call->rq->api_version >= 13 &&
-        *error != KAFKA_TOPIC_AUTHORIZATION_FAILED) {
-        *error = KAFKA_UNKNOWN_TOPIC_ID;
-    }
     return topic;
 }
 

@@ -496,10 +496,6 @@ static void topic_find(struct produce_call *call,
     call->topic = NULL;
     call->topic_error =
         access_topic(rq, ACCESS_WRITE, in->name, &in->topic_id, &call->topic);
-    if (call->topic == NULL && rq->api_version >= 13 &&
-        call->topic_error != KAFKA_TOPIC_AUTHORIZATION_FAILED) {
-        call->topic_error = KAFKA_UNKNOWN_TOPIC_ID; /* also of no id at all */
-    }
     if (call->topic != NULL) {
         call->rules = schema_rules_of(call->topic);
         topic_clients_begin_use(rq->shard->clients->topic_clients,

@@ -41,6 +41,15 @@ static int by_value(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
+/* As in Kafka, the filter also passes ids without an open transaction. A
+ * completed one has no start time here, so it counts from its end. */
+static bool is_older(const struct transaction_state *s, int64_t now_ms,
+                     int64_t duration_ms)
+{
+    int64_t since_ms = s->started_ms >= 0 ? s->started_ms : s->updated_ms;
+    return s->phase == TRANSACTION_EMPTY || now_ms - since_ms > duration_ms;
+}
+
 static bool wanted(const struct list_call *call,
                    const struct transaction_view *v)
 {
@@ -57,8 +66,7 @@ static bool wanted(const struct list_call *call,
     }
     return state && id &&
            (in->duration_filter < 0 ||
-            (v->state->started_ms >= 0 &&
-             now_ms - v->state->started_ms > in->duration_filter));
+            is_older(v->state, now_ms, in->duration_filter));
 }
 
 static bool id_matches(struct list_call *call, struct wire_str id)

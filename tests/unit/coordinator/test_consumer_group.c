@@ -665,10 +665,20 @@ TEST(test_patterns__that_are_costly_are_matched_in_the_background)
     end();
 }
 
+#define FIRST_MEMBER_EPOCH 2
+
+static enum kafka_error commit_as(const char *member, int32_t epoch,
+                                  const char *topic)
+{
+    struct ask *a = commit_new("g", member, epoch, topic, 0, 5);
+    a->commit.api_version = 9;
+    ask_send(a);
+    return outcome(a);
+}
+
 static enum kafka_error commit_and_delete(const char *topic)
 {
-    struct ask *a = commit("g", "m", 1, topic, 0, 5);
-    ck_assert_int_eq(outcome(a), KAFKA_NONE);
+    ck_assert_int_eq(commit_as("m", FIRST_MEMBER_EPOCH, topic), KAFKA_NONE);
     return outcome(offset_delete("g", topic, 0));
 }
 
@@ -679,7 +689,7 @@ TEST(test_offset__is_kept_while_a_pattern_means_its_topic)
     b.n_topics = 0;
     b.regex = WIRE_STR("cof+ee");
     ck_assert_int_eq(send_message(&b), KAFKA_NONE);
-    ck_assert_int_eq(b.out_epoch, 1);
+    ck_assert_int_eq(b.out_epoch, FIRST_MEMBER_EPOCH);
     ck_assert_int_eq(commit_and_delete("coffee"),
                      KAFKA_GROUP_SUBSCRIBED_TO_TOPIC);
     ck_assert_int_eq(commit_and_delete("tea"), KAFKA_NONE);
@@ -880,10 +890,9 @@ TEST(test_heartbeat__says_what_the_commit_did_franz_go_1326)
     struct coordinator_consumer_heartbeat b = saying("a", NULL, 0);
     ck_assert_int_eq(send_message(&b), KAFKA_NONE);
     int32_t epoch = b.out_epoch;
-    ck_assert_int_eq(outcome(commit("g", "a", epoch, "tea", 0, 5)), KAFKA_NONE);
+    ck_assert_int_eq(commit_as("a", epoch, "tea"), KAFKA_NONE);
     run_ms(CONSUMER_SESSION_MS + 1000);
-    ck_assert_int_eq(outcome(commit("g", "a", epoch, "tea", 0, 6)),
-                     KAFKA_UNKNOWN_MEMBER_ID);
+    ck_assert_int_eq(commit_as("a", epoch, "tea"), KAFKA_UNKNOWN_MEMBER_ID);
     b = saying("a", NULL, epoch);
     ck_assert_int_eq(send_message(&b), KAFKA_UNKNOWN_MEMBER_ID);
     end();

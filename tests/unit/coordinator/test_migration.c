@@ -129,6 +129,7 @@ static void commit_all(struct client *c)
         }
         struct ask *a =
             commit_new("g", c->id, c->generation, TOPIC, p, commits[p] + 1);
+        a->commit.api_version = 9;
         a->commits[0].topic_id = topic;
         ask_send(a);
         enum kafka_error e = outcome(a);
@@ -622,6 +623,20 @@ TEST(test_other_type__stays_classic)
     ck_assert_int_eq(come("m"), KAFKA_GROUP_ID_NOT_FOUND);
     free(a);
     end();
+}
+
+TEST(test_classic_join__gets_a_member_id_first_unless_migration_is_disabled)
+{
+    for (int enabled = 0; enabled <= 1; enabled++) {
+        begin(1, enabled, false);
+        ck_assert_int_eq(come("m"), KAFKA_NONE);
+        struct ask *a = join_new("g", "", NULL, 5, "range", "");
+        ask_send(a);
+        ck_assert_int_eq(outcome(a), enabled
+                                         ? KAFKA_MEMBER_ID_REQUIRED
+                                         : KAFKA_INCONSISTENT_GROUP_PROTOCOL);
+        end();
+    }
 }
 
 /* Rejects an invalid subscription, or a member without a common protocol. */

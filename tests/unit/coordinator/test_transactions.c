@@ -338,7 +338,7 @@ TEST(test_transactions__a_short_expiration_time_is_checked_as_often)
     (void)begun();
     run_ms(29000);
     ck_assert_int_eq(count_ids(), 1);
-    run_ms(35000);
+    run_ms(11000);
     ck_assert_int_eq(count_ids(), 0);
     world_end();
 }
