@@ -34,6 +34,14 @@ def helm(*args):
     run(["helm", *args, "--wait", TIMEOUT], timeout=3 * WAIT_S)
 
 
+def uninstall():
+    """Helm's own --wait sometimes fails at once, because the StatefulSet is still terminating."""
+    run(["helm", "uninstall", "flotilla", "--cascade=foreground", TIMEOUT], timeout=3 * WAIT_S)
+    comes_to(lambda: get("statefulsets,services,configmaps,cronjobs")["items"],
+             lambda left: not any("deletionTimestamp" in o["metadata"] for o in left),
+             WAIT_S, 1)  # fmt: skip
+
+
 def admin(*args):
     return kubectl("exec", "flotilla-0", "--", "flotilla-admin", *args, timeout=WAIT_S + 60)
 
@@ -129,6 +137,6 @@ class HelmSuite:
 
     def remove_cluster(self):
         """A released volume is not used again, so the next cluster needs three new ones."""
-        helm("uninstall", "flotilla", "--cascade=foreground")
+        uninstall()
         kubectl("delete", "pvc", "-l", "app.kubernetes.io/component=broker")
         self.node.add_volumes(3)

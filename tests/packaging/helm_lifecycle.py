@@ -20,6 +20,7 @@ from helm_cluster import (
     helm,
     pod_ids,
     query,
+    uninstall,
 )
 from helm_rendering import CHART, NAMESPACE, TEMPLATE, fails, render
 from kubernetes_node import apply, kubectl
@@ -138,7 +139,7 @@ class Lifecycle(HelmSuite):
         expect(len(kept.split()) == 1, kept)
 
     def reinstall(self):
-        helm("uninstall", "flotilla", "--cascade=foreground")
+        uninstall()
         expect(not broker_pods(), "a broker is still running")
         self.install()
 
