@@ -52,6 +52,7 @@ CHAOS_COMMAND = "tests/integration/test_chaos_command.py"
 LONG_FOLDERS = ("backup", "links", "monitoring", "registry", "tier")
 SUITE = "{python} tests/harness/run.py --build {build} --port {port} --set "
 UPGRADE = "{python} tests/operations/upgrade_test.py --build {build} --port {port} --patience 3"
+KAFKA_TESTS = "{python} tests/compat/kafka_tests/run.py --build {build}"
 ON_VOLUMES = "make/deps.sh e2fsprogs && {make} {build}/bench/slow_volume && {python} tests/fault/"
 OVERLOAD = ON_VOLUMES + "overload/overload.py --build {build} --port {port}"
 REHEARSAL = ON_VOLUMES + "rehearsal/rehearsal.py --build {build} --port {port}"
@@ -171,6 +172,9 @@ PARTS = [
          PYTEST + "/console -m 'not slow'", PYTEST + "/console"),
     suite("transactions", CI, "exactly-once workers in Python and Java"),
     suite("java", CI, "Kafka's Java clients and tools"),
+    Part("kafka-tests-sample", CI, CLUSTER, "a sample of Apache Kafka's own integration tests",
+         KAFKA_TESTS + " --plan tests/compat/kafka_tests/sample.txt --rerun all --jobs 1",
+         root=True),
     suite("clients", TEST, "kcat, confluent-kafka, malformed frames, topic life cycles",
           sets="kcat,confluent,wire,rounds"),
     suite("bad-requests", TEST, "invalid requests of every API get Kafka's error codes"),
@@ -229,6 +233,8 @@ PARTS = [
     suite("librdkafka-secure", ALL, "librdkafka's security tests"),
     Part("librdkafka-on-kafka", ALL, CLUSTER, "librdkafka's tolerated failures occur on Kafka too",
          "{python} tests/compat/librdkafka_on_kafka.py --build {build} --port {port}"),
+    Part("kafka-tests", ALL, CLUSTER, "Apache Kafka's own integration tests", KAFKA_TESTS,
+         root=True),
     suite("kafka-python", ALL, "kafka-python's own tests"),
     suite("node-rdkafka", ALL, "node-rdkafka's own tests"),
     suite("sarama", ALL, "the Go client sarama while a broker is killed"),
