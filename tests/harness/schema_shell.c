@@ -76,8 +76,10 @@ static void return_bytes(struct call *c)
 
 static void print(struct call *c)
 {
-    int style = choice_index(text_of(c->request, "style"),
-                             "stored|normalized|resolved|serialized|identity");
+    /* In the order of enum schema_style. */
+    int style = choice_index(
+        text_of(c->request, "style"),
+        "stored|normalized|resolved|serialized|no-extensions|identity");
     const struct schema_format *format = c->schema->format;
     if (is_true(c->request, "map_fields")) {
         format->paths->print(c->schema, (enum schema_style)style,
