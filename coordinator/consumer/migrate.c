@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/log/log.h"
+#include "coordinator/classic_assignment.h"
 #include "coordinator/consumer/consumer.h"
 #include "schema/consumer_protocol.h"
 
@@ -213,12 +214,35 @@ static const struct classic_group *group_of(const struct replicated_write *w,
 }
 
 /* ---- upgrade ------------------------------------------------------------- */
+/* Whether a custom assignor passes data to the members, which a consumer group
+ * cannot do. Some clients' built-in assignors also attach data, but only to
+ * repeat the member's subscription or previous assignment. */
+static bool needs_user_data(const struct classic_group *g)
+{
+    if (bytes_is(&g->protocol, TEXT("sticky")) ||
+        bytes_is(&g->protocol, TEXT("cooperative-sticky")) ||
+        bytes_is(&g->protocol, TEXT("range")) ||
+        bytes_is(&g->protocol, TEXT("roundrobin"))) {
+        return false;
+    }
+    bool found = false;
+    for (const struct group_member *m = g->members; m != NULL && !found;
+         m = m->hh.next) {
+        struct arena a;
+        arena_init(&a, CLASSIC_ASSIGNMENT_BYTES_MAX);
+        found =
+            classic_assignment(bytes_blob(&m->assignment), &a).user_data.n > 0;
+        arena_free(&a);
+    }
+    return found;
+}
+
 static bool may_upgrade(const struct classic_group *g)
 {
     uint32_t most = consumer_size_max(g->owner->c);
     return g->owner->c->options.groups_upgrade && g->state != GROUP_EMPTY &&
            !g->stays && bytes_is(&g->protocol_type, TEXT("consumer")) &&
-           HASH_COUNT(g->members) <= most;
+           HASH_COUNT(g->members) <= most && !needs_user_data(g);
 }
 
 /* The member's partitions: its last assignment, or those that it reported as

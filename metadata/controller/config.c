@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "metadata/image/ignored_keys.h"
 #include "config/listeners.h"
 #include "config/log_dirs.h"
 #include "auth/settings/store_keys.h"
@@ -394,6 +395,45 @@ static enum err check_store(const struct decide *d, node_id node,
     return ERR_INVALID;
 }
 
+static bool is_ignored(const struct image *image,
+                       const struct metadata_config_change *c,
+                       const struct image_config *config)
+{
+    return scope_of(c) == CONFIG_BROKER &&
+           image_level(image) >= LEVEL_IGNORED_KEYS &&
+           config_ignored_key(config->name) != NULL &&
+           (config->value == NULL || config->value[0] == '\0');
+}
+
+/* Unknown keys must leave space for those that have an effect. */
+static enum err check_ignored(const struct decide *d,
+                              const struct metadata_config_change *c,
+                              struct metadata_topic_result *result)
+{
+    const struct image_config *set;
+    int n_set = image_broker_configs(d->image, c->node, &set);
+    int before = 0, added = 0;
+    for (int i = 0; i < n_set; i++) {
+        before += config_ignored_key(set[i].name) != NULL;
+    }
+    for (int i = 0; i < c->n_configs; i++) {
+        const struct image_config *config = &c->configs[i];
+        if (is_ignored(d->image, c, config)) {
+            added +=
+                (config->value != NULL) -
+                (image_broker_config(d->image, c->node, config->name) != NULL);
+        }
+    }
+    if (added <= 0 || before + added <= CONFIG_IGNORED_KEYS_MAX) {
+        return ERR_OK;
+    }
+    decide_refuse(result, KAFKA_INVALID_CONFIG,
+                  "Too many unknown broker configs: at most %d can be set for "
+                  "a resource. They have no effect; delete unused ones.",
+                  CONFIG_IGNORED_KEYS_MAX);
+    return ERR_INVALID;
+}
+
 static enum err check_all(const struct decide *d,
                           const struct metadata_config_change *c,
                           const struct image_topic *topic,
@@ -404,6 +444,9 @@ static enum err check_all(const struct decide *d,
                            c->node,  c->configs, c->n_configs};
     for (int i = 0; i < c->n_configs; i++) {
         const struct image_config *config = &c->configs[i];
+        if (is_ignored(d->image, c, config)) {
+            continue;
+        }
         if (scope == CONFIG_BROKER && config_store_key(config->name) != NULL) {
             if (check_store(d, c->node, config, result) != ERR_OK) {
                 return ERR_INVALID;
@@ -450,7 +493,8 @@ static enum err check_all(const struct decide *d,
             return ERR_INVALID;
         }
     }
-    if (check_new_keys(d->image, c->configs, c->n_configs, result) != ERR_OK) {
+    if (check_new_keys(d->image, c->configs, c->n_configs, result) != ERR_OK ||
+        (scope == CONFIG_BROKER && check_ignored(d, c, result) != ERR_OK)) {
         return ERR_INVALID;
     }
     const struct tier_settings tier = {topic, c->configs, c->n_configs};
@@ -517,7 +561,7 @@ void decide_alter_configs(struct decide *d, const struct change *change)
         forget_drain_end(d, c);
         for (int k = 0; k < c->n_configs; k++) {
             const struct image_config *config = &c->configs[k];
-            if (!is_known(c, config)) {
+            if (!is_known(c, config) && !is_ignored(d->image, c, config)) {
                 continue;
             }
             if (topic != NULL) {

@@ -46,9 +46,7 @@ void api_send_client_elsewhere(struct request *rq)
     }
 }
 
-/* Whether the client is the flotilla command, with which operators must be able
- * to inspect and recover a surviving broker. */
-static bool is_command_line(const struct request *rq)
+bool api_is_command_line(const struct request *rq)
 {
     return wire_str_is(rq->client_id, "flotilla");
 }
@@ -64,7 +62,7 @@ bool api_avoids_broker(const struct request *rq, node_id node)
                            (f.cause == FITNESS_ISOLATED || !f.demoted);
     /* The flotilla command must reach a possible last survivor. This broker is
      * shown as the controller only if no other broker is in service. */
-    if ((may_be_survivor && is_command_line(rq)) ||
+    if ((may_be_survivor && api_is_command_line(rq)) ||
         api_shown_controller(rq) == node) {
         return false;
     }
@@ -74,7 +72,7 @@ bool api_avoids_broker(const struct request *rq, node_id node)
 
 bool api_omits_broker(const struct request *rq, node_id node)
 {
-    return is_command_line(rq) && api_avoids_broker(rq, node);
+    return api_is_command_line(rq) && api_avoids_broker(rq, node);
 }
 
 /* When one response removes a broker and names the new leaders of its
@@ -83,7 +81,7 @@ bool api_awaits_broker(const struct request *rq, node_id node)
 {
     const struct broker_shard *s = rq->shard;
     uint64_t longer_ms =
-        rq->client->librdkafka && !is_command_line(rq) ? RESTART_MS : 0;
+        rq->client->librdkafka && !api_is_command_line(rq) ? RESTART_MS : 0;
     return node == s->failover.node && s->failover.until_ms != 0 &&
            env_now_ms(s->env) < s->failover.until_ms + longer_ms;
 }
@@ -98,7 +96,7 @@ bool api_reaches_demoted(const struct broker_shard *s, node_id node)
 void api_end_stale_metadata(struct request *rq)
 {
     const struct broker_shard *s = rq->shard;
-    if (rq->client->view != VIEW_GATEWAY && !is_command_line(rq) &&
+    if (rq->client->view != VIEW_GATEWAY && !api_is_command_line(rq) &&
         env_now_ms(s->env) >= rq->client->opened_ms + BOOTSTRAP_MS &&
         api_avoids_broker(rq, broker_node(s->broker))) {
         api_send_client_elsewhere(rq);
@@ -111,7 +109,7 @@ bool api_redirects(const struct request *rq)
     struct fitness f =
         peer_status_fitness(s->peer_status, broker_node(s->broker));
     return f.demoted && f.out_of_service && !rq->client->routed &&
-           !rq->client->forwarded && !is_command_line(rq);
+           !rq->client->forwarded && !api_is_command_line(rq);
 }
 
 node_id api_likely_leader(const struct broker_shard *s,

@@ -14,6 +14,9 @@ node_id api_shown_controller(const struct request *rq);
  * out of service or stale, the connection is closed after the response, because
  * the client would otherwise retry here. */
 void api_send_client_elsewhere(struct request *rq);
+/* Whether the client is the flotilla command, with which operators must be able
+ * to inspect and recover a surviving broker. */
+bool api_is_command_line(const struct request *rq);
 /* Whether clients should get their next metadata from another broker than the
  * running broker `node`. May scan all partitions. */
 bool api_avoids_broker(const struct request *rq, node_id node);

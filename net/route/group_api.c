@@ -7,6 +7,13 @@
 /* Reserved for the first attempt of a read: a group of some 100 members. */
 #define FIRST_RESERVATION ((size_t)32 << 10)
 
+enum kafka_error group_api_no_coordinator(const struct request *rq)
+{
+    return rq->client->routed || rq->client->forwarded
+               ? KAFKA_COORDINATOR_NOT_AVAILABLE
+               : KAFKA_NOT_COORDINATOR;
+}
+
 enum kafka_error group_api_locate(struct request *rq, enum access op,
                                   struct wire_str group, int32_t *index,
                                   struct broker_shard **owner)
@@ -17,7 +24,7 @@ enum kafka_error group_api_locate(struct request *rq, enum access op,
         return e;
     }
     if (topic == NULL) {
-        return KAFKA_COORDINATOR_NOT_AVAILABLE;
+        return group_api_no_coordinator(rq);
     }
     *index = coordinator_partition_of(api_text(group), topic->n_partitions);
     struct partition_id id = {.topic = topic->id, .partition = *index};

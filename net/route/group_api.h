@@ -5,9 +5,12 @@
 
 #include "net/api/api.h"
 
+/* The error while a coordinator's topic does not exist: NOT_COORDINATOR as in
+ * Kafka, or COORDINATOR_NOT_AVAILABLE if the client cannot choose a broker. */
+enum kafka_error group_api_no_coordinator(const struct request *rq);
 /* The partition of __consumer_offsets that the group belongs to and the shard
  * that owns it. NONE, GROUP_AUTHORIZATION_FAILED (the client may not do `op`
- * to it), or COORDINATOR_NOT_AVAILABLE (no such topic yet). */
+ * to it), or group_api_no_coordinator (no such topic yet). */
 enum kafka_error group_api_locate(struct request *rq, enum access op,
                                   struct wire_str group, int32_t *index,
                                   struct broker_shard **owner);

@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "coordinator/txn/copied_commit.h"
+#include "net/route/group_api.h"
 
 enum kafka_error transaction_api_locate(const struct request *rq,
                                         struct wire_str id, int32_t *index,
@@ -9,7 +10,7 @@ enum kafka_error transaction_api_locate(const struct request *rq,
 {
     const struct image_topic *topic = access_transactions_topic(rq);
     if (topic == NULL) {
-        return KAFKA_COORDINATOR_NOT_AVAILABLE;
+        return group_api_no_coordinator(rq);
     }
     *index = coordinator_partition_of(api_text(id), topic->n_partitions);
     struct partition_id partition = {.topic = topic->id, .partition = *index};

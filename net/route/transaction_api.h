@@ -28,7 +28,7 @@ void transaction_api_guard(struct request *rq, struct transaction_step *step);
 void transaction_api_run(struct request *rq, struct transaction_step *step,
                          enum access op);
 /* Finds the partition of __transaction_state that a transactional id belongs
- * to, and its shard. Returns NONE or COORDINATOR_NOT_AVAILABLE. */
+ * to, and its shard. Returns NONE or group_api_no_coordinator. */
 enum kafka_error transaction_api_locate(const struct request *rq,
                                         struct wire_str id, int32_t *index,
                                         struct broker_shard **owner);

@@ -1,6 +1,7 @@
 /* AlterReplicaLogDirs: replicas of this broker go to another of its data
  * directories. Answered when that has begun; DescribeLogDirs tells how far it
  * is. */
+#include "base/env/process/working_dir.h"
 #include "broker/disk/relocations.h"
 #include "net/api/audit_event.h"
 #include "net/route/group_api.h"
@@ -124,6 +125,39 @@ static void move_topic(struct move_call *call, int dir,
     }
 }
 
+static const char *skip_dots(const char *path)
+{
+    while (path[0] == '.' && path[1] == '/') {
+        path += 1 + strspn(path + 1, "/");
+    }
+    return path;
+}
+
+/* The directory's index, or -1. Kafka's tools name a relative entry of
+ * `log.dirs` by its absolute path. */
+static int find_dir(struct request *rq, struct wire_str path)
+{
+    struct data_dirs *dirs = broker_data_dirs(rq->shard->broker);
+    int found = data_dirs_find(dirs, path.p, (size_t)path.n);
+    while (path.n > 1 && path.p[path.n - 1] == '/') {
+        path.n--;
+    }
+    const char *given = api_cstr(rq, path);
+    for (int i = 0; found < 0 && i < data_dirs_count(dirs); i++) {
+        const char *own = data_dir(dirs, i)->path;
+        char base[LIMIT_PATH];
+        if (own[0] == '/' || !env_working_dir(base, sizeof base)) {
+            continue;
+        }
+        size_t n = strcmp(base, "/") == 0 ? 0 : strlen(base);
+        if (strncmp(given, base, n) == 0 && given[n] == '/' &&
+            strcmp(skip_dots(given + n + 1), skip_dots(own)) == 0) {
+            found = i;
+        }
+    }
+    return found;
+}
+
 void api_alter_replica_log_dirs(struct request *rq)
 {
     struct move_call *call = api_alloc(rq, 1, sizeof *call);
@@ -143,9 +177,7 @@ void api_alter_replica_log_dirs(struct request *rq)
     alter_replica_log_dirs_response_init(&call->out);
     call->out.results = api_alloc(rq, n_topics, sizeof *call->out.results);
     for (int d = 0; d < call->in.n_dirs; d++) {
-        struct wire_str path = call->in.dirs[d].path;
-        int dir = data_dirs_find(broker_data_dirs(rq->shard->broker), path.p,
-                                 (size_t)path.n);
+        int dir = find_dir(rq, call->in.dirs[d].path);
         for (int t = 0; t < call->in.dirs[d].n_topics; t++) {
             move_topic(call, dir, &call->in.dirs[d].topics[t],
                        &call->out.results[call->out.n_results++]);

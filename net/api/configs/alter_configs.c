@@ -4,12 +4,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "metadata/image/ignored_keys.h"
 #include "config/listeners.h"
 #include "config/log_dirs.h"
 #include "auth/settings/store_keys.h"
 #include "metadata/image/config_effective.h"
 #include "metadata/placement/drain.h"
 #include "net/api/api.h"
+#include "net/api/redirect.h"
 #include "net/api/schema_check.h"
 #include "net/api/walk.h"
 #include "net/store_settings.h"
@@ -354,6 +356,26 @@ static void check_on_this_broker(struct alter_call *call, struct alter_one *a,
     }
 }
 
+/* Gives an unknown broker key its stored name, and drops its value. The
+ * controller rejects the key of a `flotilla` command, which is a mistake. */
+static void rename_ignored(struct request *rq,
+                           const struct metadata_config_change *c,
+                           struct image_config *config)
+{
+    if (scope_of(c) != CONFIG_BROKER ||
+        image_level(rq->shard->image) < LEVEL_IGNORED_KEYS ||
+        (config->value != NULL && api_is_command_line(rq))) {
+        return;
+    }
+    char *stored = config_ignored_key_stored(config->name, &rq->arena);
+    if (stored != NULL) {
+        config->name = stored;
+        if (config->value != NULL) {
+            config->value = arena_strdup(&rq->arena, "");
+        }
+    }
+}
+
 static void alter_incremental_one(
     struct alter_call *call, struct alter_one *a,
     const struct incremental_alter_configs_request_resource *in)
@@ -371,6 +393,7 @@ static void alter_incremental_one(
         configs[i].value = in->configs[i].value.n < 0 || op == OP_DELETE
                                ? NULL
                                : api_cstr(rq, in->configs[i].value);
+        rename_ignored(rq, c, &configs[i]);
         const struct config_key *k =
             config_key_find(scope_of(c), configs[i].name);
         bool list_op = op == OP_APPEND || op == OP_SUBTRACT;
@@ -450,14 +473,16 @@ static void alter_whole_one(struct alter_call *call, struct alter_one *a,
         configs[n++].value = in->configs[i].value.n < 0
                                  ? NULL
                                  : api_cstr(rq, in->configs[i].value);
+        rename_ignored(rq, c, &configs[i]);
     }
     for (int i = 0; i < n_keys + n_own; i++) {
         const char *name = i < n_keys ? keys[i].name : own[i - n_keys].name;
         bool set = i < n_keys ? set_value(rq, c, name) != NULL
-                              : config_store_key(name) != NULL;
+                              : config_store_key(name) != NULL ||
+                                    config_ignored_key(name) != NULL;
         bool named = false;
         for (int k = 0; k < in->n_configs; k++) {
-            named = named || wire_str_is(in->configs[k].name, name);
+            named = named || strcmp(configs[k].name, name) == 0;
         }
         if (set && !named) {
             configs[n].name = arena_strdup(&rq->arena, name);

@@ -6,6 +6,7 @@
 
 #include "auth/settings/security.h"
 #include "auth/settings/store_keys.h"
+#include "metadata/image/ignored_keys.h"
 #include "config/listeners.h"
 #include "config/sensitive_keys.h"
 #include "metadata/image/config_effective.h"
@@ -101,12 +102,12 @@ static void group_synonyms(struct describe *d, const struct config_key *key,
                 key->default_value, SOURCE_DEFAULT);
 }
 
-/* Cruise Control deletes these after a move, and waits until they have no value
- * among all keys of the broker: a default would keep it waiting. */
 static bool is_throttle(const struct config_key *key)
 {
     return strcmp(key->name, "leader.replication.throttled.rate") == 0 ||
-           strcmp(key->name, "follower.replication.throttled.rate") == 0;
+           strcmp(key->name, "follower.replication.throttled.rate") == 0 ||
+           strcmp(key->name,
+                  "replica.alter.log.dirs.io.max.bytes.per.second") == 0;
 }
 
 /* `text` ends with a NUL. */
@@ -160,9 +161,11 @@ static void describe_key(struct describe *d, const struct config_key *key,
             c->config_source = c->synonyms[0].source;
         }
     }
+    /* Tools delete these after a move, and wait until they are not listed. */
     if (c->config_source == SOURCE_DEFAULT && is_throttle(key) &&
         d->resource->n_configuration_keys <= 0) {
-        c->value = WIRE_NULL_STR;
+        d->out->n_configs--;
+        return;
     }
     if (c->is_sensitive) {
         c->value = WIRE_NULL_STR;
@@ -304,6 +307,33 @@ static void describe_stores(struct describe *d, node_id node)
     }
 }
 
+/* Appends the unknown keys that are set for `owner`, a broker or -1, as a part
+ * of the configuration of `node`. Like Kafka, treats them as secrets. */
+static void describe_ignored(struct describe *d, node_id owner, node_id node)
+{
+    const struct image_config *set;
+    int n = access_broker_configs(d->rq, owner, &set);
+    if (n == 0) {
+        return;
+    }
+    struct describe_configs_response_config *all = grow(d, n);
+    for (int i = 0; i < n; i++) {
+        const char *key = config_ignored_key(set[i].name);
+        if (key == NULL || !asked_for(d->resource, key) ||
+            (owner != node &&
+             access_broker_config(d->rq, node, set[i].name) != NULL)) {
+            continue;
+        }
+        all[d->out->n_configs++] = (struct describe_configs_response_config){
+            .name = api_copy(d->rq, key),
+            .value = WIRE_NULL_STR,
+            .config_source = (int8_t)(owner < 0 ? SOURCE_DYNAMIC_DEFAULT
+                                                : SOURCE_DYNAMIC_BROKER),
+            .is_sensitive = true,
+            .documentation = WIRE_NULL_STR};
+    }
+}
+
 /* It is known, but down, or was taken out of the cluster. */
 static bool is_away(const struct broker_shard *s, node_id node)
 {
@@ -328,6 +358,7 @@ static void describe_broker(struct describe *d)
     }
     if (name.n <= 0) {
         describe_dynamic(d, -1);
+        describe_ignored(d, -1, -1);
         return;
     }
     char *text = api_cstr(d->rq, name);
@@ -348,6 +379,7 @@ static void describe_broker(struct describe *d)
          is_unfit(d->rq->shard, (node_id)id))) {
         describe_dynamic(d, (node_id)id);
         describe_stores(d, (node_id)id);
+        describe_ignored(d, (node_id)id, (node_id)id);
         return;
     }
     if (id != broker_node(d->rq->shard->broker)) {
@@ -362,6 +394,8 @@ static void describe_broker(struct describe *d)
     describe_all(d, CONFIG_BROKER, NULL);
     describe_groups_claims(d);
     describe_stores(d, (node_id)id);
+    describe_ignored(d, (node_id)id, (node_id)id);
+    describe_ignored(d, -1, (node_id)id);
 }
 
 static void describe_topic(struct describe *d)

@@ -55,8 +55,8 @@ static const char *error_message(struct request *rq,
             return "Another member has taken over this group.instance.id.";
         case KAFKA_GROUP_ID_NOT_FOUND:
             return "The consumer group does not exist, or it is a classic "
-                   "group that cannot be upgraded "
-                   "(group.consumer.migration.policy).";
+                   "group that cannot be upgraded because of its custom "
+                   "assignor or group.consumer.migration.policy.";
         case KAFKA_INVALID_REQUEST:
             return "An id is blank, the member epoch is invalid, or a joining "
                    "member did not send a subscription, a rebalance timeout "

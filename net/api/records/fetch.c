@@ -16,6 +16,8 @@
  * by rack depends on peer status, which no watch reports. */
 #define REFRESH_MS 10000
 #define REFRESH_BY_RACK_MS 500
+
+#define FOLLOWER_FETCH_VERSION 11 /* KIP-392 */
 /* Some clients of older versions fail on a response that has only an empty
  * batch. */
 #define FIRST_VERSION_WITH_EMPTY_BATCH 11
@@ -530,6 +532,9 @@ void api_fetch(struct request *rq)
         in->min_bytes = in->max_bytes;
     }
     call->by_rack = reads_by_rack(rq, in);
+    call->by_epoch = rq->api_version >= FOLLOWER_FETCH_VERSION &&
+                     in->replica_id < 0 && in->replica_state.replica_id < 0 &&
+                     !rq->client->routed && !rq->client->forwarded;
     call->rights_seen = image_content_version(rq->shard->image);
     if (in->max_wait_ms > 0 && in->min_bytes > 0) {
         fetch_long_poll_requested(&call->state);

@@ -60,6 +60,7 @@ struct fetch_call {
     struct fetch_state state;
     struct fetch_context context;
     bool by_rack;    /* the consumer may read from a replica in its rack */
+    bool by_epoch;   /* or from any, if it names the leader epoch */
     bool other_rack; /* the consumer names a rack that is not this broker's */
     log_index rights_seen; /* version of the metadata that allowed it */
 

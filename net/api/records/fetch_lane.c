@@ -20,13 +20,22 @@ static struct partition *partition_of(const struct fetch_part *part)
                : shard_find_partition(s, &part->id);
 }
 
+/* Whether the consumer has knowingly chosen a follower. Without a rack, it must
+ * name the leader epoch, which a former leader rejects. Otherwise it could take
+ * a follower's high watermark for the end of the partition. */
+static bool accepts_follower(const struct fetch_part *part)
+{
+    return part->call->by_rack ||
+           (part->call->by_epoch && part->fetch.current_leader_epoch >= 0);
+}
+
 /* A follower that is out of sync sends its consumers back to the leader. */
 static bool may_read(const struct fetch_part *part, struct partition *p)
 {
     const struct broker_shard *s = part->lane->shard;
     struct group_role role = partition_role(p);
     return role.is_leader ||
-           (part->call->by_rack && role.leader >= 0 &&
+           (accepts_follower(part) && role.leader >= 0 &&
             peer_status_serves_as_follower(s->peer_status,
                                            broker_node(s->broker)) &&
             peer_status_is_in_sync(s->peer_status, &part->id, role.leader,

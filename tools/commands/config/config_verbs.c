@@ -7,9 +7,11 @@
 #include "base/arena.h"
 #include "base/kafka_error.h"
 #include "base/mem.h"
+#include "metadata/image/ignored_keys.h"
 #include "schema/incremental_alter_configs.h"
 #include "tools/client/address.h"
 #include "tools/client/metadata.h"
+#include "tools/client/properties.h"
 #include "tools/client/request.h"
 #include "tools/cli/output.h"
 #include "tools/cli/row.h"
@@ -575,6 +577,33 @@ void config_tell_idle(const struct cli *cli, enum config_scope scope,
     }
 }
 
+/* A broker rejects an unknown key only if it recognizes this command by its
+ * client id. For other clients, it accepts and ignores the key. */
+static int check_sets(const struct cli *cli, const struct resource *r,
+                      const struct changes *c)
+{
+    if (r->type != RESOURCE_BROKER ||
+        strcmp(client_property(cli, "client.id", "flotilla"), "flotilla") ==
+            0) {
+        return EXIT_DONE;
+    }
+    struct arena arena = {0};
+    int status = EXIT_DONE;
+    for (int i = 0; i < c->n && status == EXIT_DONE; i++) {
+        struct wire_str name = c->list[i].name;
+        const char *key = arena_printf(&arena, "%.*s", (int)name.n, name.p);
+        if (c->list[i].config_operation == OP_SET &&
+            config_ignored_key_stored(key, &arena) != NULL) {
+            status =
+                refused(cli, r, "was not changed", KAFKA_INVALID_CONFIG,
+                        wire_str_of(arena_printf(
+                            &arena, "Unknown broker config name: %s", key)));
+        }
+    }
+    arena_free(&arena);
+    return status;
+}
+
 static int change(const struct cli *cli, struct resource *r, struct changes *c)
 {
     struct wire_str keys[KEYS_MAX];
@@ -593,6 +622,9 @@ static int change(const struct cli *cli, struct resource *r, struct changes *c)
         return status;
     }
     status = check_unsets(cli, r, &before);
+    if (status == EXIT_DONE) {
+        status = check_sets(cli, r, c);
+    }
     if (status == EXIT_DONE) {
         status = send_changes(cli, r, c);
     }
