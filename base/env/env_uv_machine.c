@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/env/env_uv_impl.h"
+#include "base/env/process/working_dir.h"
 #include "base/limits.h"
 #include "base/mem.h"
 
@@ -290,4 +291,9 @@ struct env_uv_machine env_uv_machine(const char *root)
     }
     m.processors = m.processors > 0 ? m.processors : 1;
     return m;
+}
+
+bool env_working_dir(char *out, size_t size)
+{
+    return getcwd(out, size) != NULL;
 }
