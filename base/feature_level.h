@@ -65,6 +65,8 @@ enum level {
     LEVEL_TOPIC_USES = LEVEL_ROLL_ENTRIES,
     /* The metadata keeps where eras of replica ids ended (replica_eras.h). */
     LEVEL_REPLICA_ERAS = LEVEL_ROLL_ENTRIES,
+    /* Every leader enforces the topic setting append.conditions. */
+    LEVEL_CONDITIONS = LEVEL_ROLL_ENTRIES,
     LEVEL_END
 };
 #define LEVEL_OLDEST LEVEL_NONE

@@ -69,6 +69,10 @@
 
 /* clang-format off */
 const struct config_key config_topic_table[] = {
+    TOPIC("append.conditions", STRING, "off", NULL, false, INT64_MIN,
+        INT64_MAX, "off|optional|required",
+        "Whether a record can, or must, have a header that makes its append "
+        "conditional. With off, such headers are ignored."),
     TOPIC("cleanup.policy", LIST, "delete", "log.cleanup.policy", false,
         INT64_MIN, INT64_MAX, "compact|delete",
         "delete removes old segments by age and size; compact keeps the "

@@ -330,6 +330,11 @@ static void segment_reads(struct page *p, const struct broker_stats *n)
     page_count(p, n->partitions.device_bytes, "device");
 }
 
+static void append_conflicts(struct page *p, const struct broker_stats *n)
+{
+    page_count(p, n->partitions.append_conflicts);
+}
+
 static void recycled_segments(struct page *p, const struct broker_stats *n)
 {
     page_count(p, n->partitions.recycled_segments);
@@ -995,6 +1000,9 @@ const struct metric metrics[] = {
      "Segment reads",
      "Bytes that fetches read from segments, from the page cache or from the "
      "device.", segment_reads},
+    {"flotilla_append_conflicts_total", COUNTER, {0}, "sum", NULL,
+     "Batches that were rejected because the condition of a record did not "
+     "hold, or was too old to check.", append_conflicts},
     {"flotilla_recycled_segments_total", COUNTER, {0}, EACH, NULL,
      "Segments that reused the file of a segment that retention had deleted.",
      recycled_segments},

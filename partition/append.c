@@ -58,8 +58,12 @@ static bool was_paused(const struct partition *p)
 static enum wait_cause cause_of(struct partition *p,
                                 const struct partition_produce *req)
 {
-    return req->index.v > 0 ? group_commit_wait(p->group, req->index)
-                            : group_propose_wait(p->group, req->size);
+    if (req->index.v > 0) {
+        return group_commit_wait(p->group, req->index);
+    }
+    return conditions_are_scanning(&p->conditions)
+               ? WAIT_DISK_READ
+               : group_propose_wait(p->group, req->size);
 }
 
 bool produce_oldest_wait(struct partition *p, enum wait_cause *cause)
@@ -138,9 +142,28 @@ void produce_turn_away(struct partition_produce *req, enum kafka_error error,
     produce_fail(req, error, message);
 }
 
+/* A conflict is routine for its writer, so it is not a rejected batch. */
+static void report_conflict(struct partition_produce *req)
+{
+    struct batch_verdict *verdict = &req->verdict;
+    ASSERT(verdict->bad_records == NULL);
+    verdict->bad_records = mem_alloc(sizeof *verdict->bad_records);
+    verdict->bad_records[0] = req->conflict.record;
+    verdict->n_bad_records = 1;
+    req->error = verdict->error = KAFKA_INVALID_RECORD;
+    req->message = req->conflict.message;
+    req->log_start = req->partition->log.start;
+    req->partition->shard->conditions.conflicts++;
+    produce_done(req);
+}
+
 static void produce_succeed(struct partition_produce *req)
 {
     struct partition *p = req->partition;
+    if (req->conflict.message != NULL) {
+        report_conflict(req);
+        return;
+    }
     if (was_paused(p)) { /* the commit came before the overdue timer */
         report_if_slow(req, WAIT_EVENT_LOOP);
     }
@@ -406,11 +429,13 @@ static const char *producer_message(enum kafka_error error)
 /* A leader that was stopped for a while may not know yet that others went on,
  * and with them this producer. An idempotent producer gives up for good when
  * its sequence is refused, so that is said only by a leader that a majority has
- * confirmed since. */
+ * confirmed since. So is a conflict, which also waits until the records that
+ * caused it are committed: the writer must find them when it reads again. */
 struct produce_doubt {
     struct group_read read;
     struct partition *partition;
     struct partition_produce *req; /* NULL: cancelled */
+    log_index last;                /* of the log that the batch was judged by */
 };
 
 static void doubt_resolved(struct group_read *read, enum err status)
@@ -423,6 +448,9 @@ static void doubt_resolved(struct group_read *read, enum err status)
         req->doubt = NULL;
         if (status != ERR_OK || partition_is_closed(p)) {
             produce_fail(req, KAFKA_NOT_LEADER_OR_FOLLOWER, NULL);
+        } else if (req->conflict.message != NULL) {
+            req->index = doubt->last;
+            wait_for_entry(p, req);
         } else {
             produce_fail(req, KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER,
                          producer_message(KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER));
@@ -432,11 +460,13 @@ static void doubt_resolved(struct group_read *read, enum err status)
     partition_unref(p);
 }
 
-static void confirm_sequence(struct partition *p, struct partition_produce *req)
+static void confirm_rejection(struct partition *p,
+                              struct partition_produce *req)
 {
     ASSERT(req->doubt == NULL);
     struct produce_doubt *doubt = mem_zalloc(sizeof *doubt);
-    *doubt = (struct produce_doubt){.partition = p, .req = req};
+    *doubt =
+        (struct produce_doubt){.partition = p, .req = req, .last = p->log.last};
     doubt->read = (struct group_read){.cb = doubt_resolved, .arg = doubt};
     req->doubt = doubt;
     partition_ref(p);
@@ -469,6 +499,7 @@ static enum err propose(struct partition *p, struct partition_produce *req)
         req->log_append_time_ms = append_time;
         p->traffic.records_in += (uint64_t)(p->log.end.v - base.v);
         p->traffic.bytes_in += size;
+        conditions_appended(p, req);
         validate_release(req); /* the log has a copy */
     }
     return status;
@@ -534,15 +565,18 @@ static void lose_race(struct partition_produce *req)
     produce_done(req);
 }
 
-/* Judges and proposes a validated batch. False: there is no room. Whether this
- * broker may append was asked when the batch came: again only if it has waited.
- */
+/* Judges and proposes a validated batch. False: it must wait for room or for a
+ * scan. Whether this broker may append was asked when the batch came: again
+ * only if it has waited. */
 static bool append(struct partition *p, struct partition_produce *req)
 {
     const struct batch_header *h = &req->verdict.header;
     struct producer_batch original;
     if (req->keeps && !produce_may_append(p, req)) {
         return true;
+    }
+    if (conditions_are_scanning(&p->conditions)) {
+        return false;
     }
     if (req->expected_offset != NULL && *req->expected_offset != p->log.end.v) {
         lose_race(req);
@@ -572,13 +606,20 @@ static bool append(struct partition *p, struct partition_produce *req)
             return true;
         }
         if (error == KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER) {
-            confirm_sequence(p, req);
+            confirm_rejection(p, req);
             return true;
         }
         if (error != KAFKA_NONE) {
             produce_fail(req, error, producer_message(error));
             return true;
         }
+    }
+    if (!conditions_check(p, req, &req->conflict)) {
+        return false;
+    }
+    if (req->conflict.message != NULL) {
+        confirm_rejection(p, req);
+        return true;
     }
     enum err status = propose_paced(p, req);
     bool hands_over = status == ERR_NOT_READY && group_role(p->group).is_leader;
@@ -597,7 +638,7 @@ static void room_made(struct group_room_wait *wait);
 
 static void ask_for_room(struct partition *p)
 {
-    if (p->produces.room == NULL) {
+    if (p->produces.room == NULL && !conditions_are_scanning(&p->conditions)) {
         p->produces.room = mem_zalloc(sizeof *p->produces.room);
         p->produces.room->partition = p;
         p->produces.room->wait.room = room_made;
@@ -648,17 +689,8 @@ static void wait_for_room(struct partition *p, struct partition_produce *req)
     ask_for_room(p);
 }
 
-static void room_made(struct group_room_wait *wait)
+void produce_unblock(struct partition *p)
 {
-    struct produce_room *room = wait->arg;
-    struct partition *p = room->partition;
-    if (p == NULL) {
-        mem_free(room);
-        return;
-    }
-    ASSERT(p->produces.room == room && !partition_is_closed(p));
-    mem_free(room);
-    p->produces.room = NULL;
     hold_room_made(p);
     while (!hold_needs_room(&p->holds) && !list_empty(&p->produces.wait_room)) {
         struct partition_produce *req =
@@ -673,6 +705,20 @@ static void room_made(struct group_room_wait *wait)
             return;
         }
     }
+}
+
+static void room_made(struct group_room_wait *wait)
+{
+    struct produce_room *room = wait->arg;
+    struct partition *p = room->partition;
+    if (p == NULL) {
+        mem_free(room);
+        return;
+    }
+    ASSERT(p->produces.room == room && !partition_is_closed(p));
+    mem_free(room);
+    p->produces.room = NULL;
+    produce_unblock(p);
 }
 
 bool produce_resume(struct partition *p, struct partition_produce *req)
@@ -707,6 +753,7 @@ void produce_begin(struct partition *p, struct partition_produce *req)
     req->partition = p;
     req->keeps = req->slow = false;
     req->doubt = NULL;
+    req->conflict.message = NULL;
     req->index.v = 0;
     req->came_ms = env_now_ms(p->env);
     req->held_ms = 0;
@@ -735,7 +782,7 @@ void partition_produce(struct partition *p, struct partition_produce *req)
 
 bool partition_produce_is_appended(const struct partition_produce *req)
 {
-    return req->index.v > 0;
+    return req->index.v > 0 && req->conflict.message == NULL;
 }
 
 bool partition_produce_cancel(struct partition_produce *req)
@@ -832,7 +879,7 @@ void produce_check(const struct partition *p)
         first_of(&p->produces.wait_commit)->index.v > p->log.applied.v));
     ASSERT(IMPLIES(
         !list_empty(&p->produces.wait_room) || hold_needs_room(&p->holds),
-        p->produces.room != NULL));
+        p->produces.room != NULL || conditions_are_scanning(&p->conditions)));
     ASSERT(p->produces.room == NULL || p->produces.room->partition == p);
     ASSERT(IMPLIES(!list_empty(&p->produces.done), p->turn.queued));
     ASSERT(IMPLIES(closed, p->produces.room == NULL));

@@ -43,6 +43,9 @@ void produce_checked(struct partition *p, struct partition_produce *req);
  * Returns false if the log has no space; hold_room_made is then called later.
  */
 bool produce_resume(struct partition *p, struct partition_produce *req);
+/* Retries the batches that wait for space in the log, or for a scan of it
+ * (conditions/conditions.h). */
+void produce_unblock(struct partition *p);
 void produce_fail(struct partition_produce *req, enum kafka_error error,
                   const char *message);
 /* Like produce_fail, but for a retriable error, which may leave a gap in the

@@ -45,7 +45,7 @@ static int64_t after_max_ms(const struct partition *p, int64_t now_ms)
                                                                   : limit;
 }
 
-static struct batch_limits limits_of(const struct partition *p,
+static struct batch_limits limits_of(struct partition *p,
                                      const struct partition_produce *req)
 {
     const struct partition_config *c = &p->config;
@@ -61,6 +61,7 @@ static struct batch_limits limits_of(const struct partition *p,
         .api_version = req->api_version,
         .transactions = group_level(p->group) >= LEVEL_TRANSACTIONS,
         .own = req->own,
+        .conditions = conditions_rules(p, req),
     };
 }
 
@@ -366,6 +367,8 @@ void validate_release(struct partition_produce *req)
     ASSERT(shard->validation.packed_bytes >= req->packed.capacity);
     shard->validation.packed_bytes -= req->packed.capacity;
     buffer_free(&req->packed);
+    mem_free(req->verdict.conditions);
+    req->verdict.conditions = NULL;
     lanes_start(&shard->validation);
 }
 

@@ -44,7 +44,8 @@ struct shard_validation {
 void validate_init(struct partition *p);
 /* Validates the batch, and then calls produce_checked, at once or later. */
 void validate_begin(struct partition *p, struct partition_produce *req);
-/* Frees the recompressed copy of the batch, if there is one. */
+/* Frees the recompressed copy of the batch and its conditions, if it has any.
+ */
 void validate_release(struct partition_produce *req);
 /* Skips the validation of a request that still waits for its worker. Set
  * `given_up` first. */

@@ -45,6 +45,15 @@
 /* Rejected records listed in one Produce response, 100 bytes each. This covers
  * a full batch at a client's default settings. */
 #define LIMIT_RECORD_ERRORS 10000
+/* Records of a batch with conditions: twice librdkafka's default limit. */
+#define LIMIT_CONDITION_RECORDS 20000
+/* Each of the two maps of a key history, enough for 148,000 keys. Growing a
+ * larger one would stall the event loop. */
+#define LIMIT_CONDITION_MAP_BYTES ((size_t)4 << 20)
+/* Log that is read to check a condition, while the partition's writes wait. */
+#define LIMIT_CONDITION_SCAN_BYTES ((size_t)64 << 20)
+/* Offsets that are read back after a key history was freed to save memory. */
+#define LIMIT_CONDITION_SHORT_SCAN 10000
 /* Batches per partition in a fetch response. The clients' default of 1 MiB
  * holds fewer, even of the smallest batches. */
 #define LIMIT_FETCH_BATCHES 16384

@@ -44,6 +44,7 @@ struct partition_shard *partition_shard_new(
     shard->files = file_cache_new(options->env, options->open_files_max);
     link_init(&shard->partitions);
     link_init(&shard->tier.waiting);
+    link_init(&shard->conditions.histories);
     fetch_init_shard(shard);
     disk_reads_init(shard);
     request_waits_init(shard);
@@ -206,6 +207,7 @@ static void partition_free(struct partition *p)
     ASSERT(!p->turn.queued && p->group == NULL);
     ASSERT(produce_is_idle(p) && hold_count(&p->holds) == 0);
     ASSERT(!fetch_is_reading_ahead(&p->read_ahead));
+    ASSERT(p->conditions.history == NULL);
     ASSERT(p->tier.leader == NULL && p->roll.request == NULL);
     repair_forget(p);
     corruption_free(p);
@@ -289,7 +291,9 @@ void partition_configure(struct partition *p,
     p->config = *config;
     corruption_recount(p);
     tier_leader_wake(p);
-    if (config->mirror.goal != MIRROR_GOAL_NONE && p->life == PARTITION_OPEN) {
+    if ((config->mirror.goal != MIRROR_GOAL_NONE ||
+         p->conditions.history != NULL) &&
+        p->life == PARTITION_OPEN) {
         partition_turn_later(p);
     }
 }
@@ -461,6 +465,7 @@ static void partition_turn(struct env_deferred *d)
     forget_producers_turn(p);
     list_offset_turn(p);
     waiters_turn(p);
+    conditions_turn(p);
     share_turn(p);
     mirror_turn(p);
     tier_leader_turn(p);

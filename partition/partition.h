@@ -46,6 +46,7 @@ struct partition_config {
     enum partition_timestamp_type timestamp_type;
     int64_t timestamp_before_max_ms, timestamp_after_max_ms;
     int32_t min_insync_replicas;
+    enum append_conditions conditions;
     int64_t producer_id_expiration_ms;
     /* compaction, where cleanup_compact */
     bool compaction_off;       /* this broker does not compact */
@@ -250,6 +251,9 @@ struct partition_produce {
     /* Unless NULL, the batch is appended only if it gets this offset, and else
      * fails with OFFSET_OUT_OF_RANGE. Must live until cb. */
     const int64_t *expected_offset;
+    /* The topic's partition count, which conditions on keys need. With 0, the
+     * batch is the broker's own work, and condition headers do not apply. */
+    int32_t n_partitions;
     /* Unless NULL, becomes true when the client disconnects. A batch that waits
      * for space in the log is then dropped. Must live until cb. */
     const atomic_bool *gone;
@@ -283,6 +287,11 @@ struct partition_produce {
     const struct partition_end *ends; /* it is this marker; or NULL */
     struct partition *partition;
     struct produce_doubt *doubt;
+    /* A failed condition, which is reported once `index` is committed. */
+    struct conflict {
+        const char *message; /* NULL: there is none */
+        int32_t record;
+    } conflict;
 };
 void partition_produce(struct partition *p, struct partition_produce *req);
 /* Whether the batch is in the log, so that it may commit even if cancelled. */

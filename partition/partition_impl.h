@@ -12,6 +12,7 @@
 #include "partition/append.h"
 #include "partition/batch_validate.h"
 #include "partition/compaction/compaction.h"
+#include "partition/conditions/conditions.h"
 #include "partition/epoch.h"
 #include "partition/fetch.h"
 #include "partition/files/owner.h"
@@ -96,6 +97,7 @@ struct partition_shard {
     struct slow_requests slow;
     struct shard_waits waits;
     struct shard_validation validation;
+    struct shard_conditions conditions;
     struct shard_mirrors mirrors;
     struct shard_tier tier;
 };
@@ -178,6 +180,9 @@ struct partition {
 
     /* compaction/ */
     struct partition_compaction compaction;
+
+    /* conditions/ */
+    struct partition_conditions conditions;
 
     /* files/ */
     struct file_owner files;

@@ -33,6 +33,7 @@ void partition_shard_add_stats(const struct partition_shard *shard,
     sum->corruptions_found += shard->scrub.n_found;
     sum->corruptions_repaired += shard->scrub.n_repaired;
     sum->recycled_segments += shard->recycled_segments;
+    sum->append_conflicts += shard->conditions.conflicts;
     sum->cached_bytes += shard->cache.cached_bytes;
     sum->device_bytes += shard->cache.device_bytes;
     for (int i = 0; i < N_WAIT_CAUSES; i++) {

@@ -10,6 +10,7 @@ struct partition_shard_stats {
     uint64_t corruptions_found, corruptions_repaired; /* in segments */
     uint64_t cached_bytes, device_bytes; /* read from segments for fetches */
     uint64_t recycled_segments;
+    uint64_t append_conflicts;
     uint64_t slow_requests[N_WAIT_CAUSES];
 };
 /* A partition's client traffic since it was opened on this broker. */

@@ -140,7 +140,12 @@ struct partition_config shard_topic_settings(struct broker_shard *s,
     const char *stamp = effective(s, t, "message.timestamp.type");
     const char *letters =
         effective(s, t, "errors.deadletterqueue.group.enable");
+    const char *conditions = effective(s, t, "append.conditions");
     struct partition_config c = {
+        .conditions = strcmp(conditions, "required") == 0 ? CONDITIONS_REQUIRED
+                      : strcmp(conditions, "optional") == 0
+                          ? CONDITIONS_OPTIONAL
+                          : CONDITIONS_OFF,
         .cleanup_delete = policy != NULL && strstr(policy, "delete") != NULL,
         .cleanup_compact = policy != NULL && strstr(policy, "compact") != NULL,
         .retention_ms = effective_int(s, t, "retention.ms"),

@@ -11,6 +11,7 @@
 #include "http/records/producers.h"
 #include "http/records/topic.h"
 #include "metadata/image/config_effective.h"
+#include "partition/record/key_hash.h"
 #include "schema/init_producer_id.h"
 #include "schema/produce.h"
 
@@ -379,26 +380,6 @@ static void begin_round(struct rest_call *call)
 }
 
 /* ---- partitioning -------------------------------------------------------- */
-/* MurmurHash2, with the seed of Kafka's Java client. */
-static uint32_t murmur2(const uint8_t *key, uint32_t size)
-{
-    const uint32_t m = 0x5bd1e995;
-    uint32_t hash = 0x9747b28c ^ size;
-    for (uint32_t at = 0; at < size; at += 4) {
-        uint32_t word = 0;
-        memcpy(&word, key + at, size - at < 4 ? size - at : 4);
-        word = le32toh(word);
-        if (size - at < 4) {
-            hash = (hash ^ word) * m;
-        } else {
-            word *= m;
-            hash = hash * m ^ (word ^ word >> 24) * m;
-        }
-    }
-    hash = (hash ^ hash >> 13) * m;
-    return hash ^ hash >> 15;
-}
-
 /* Picks a random partition, preferably with a leader. All keyless records of a
  * request go there, and so keep their order. */
 static int32_t any_partition(const struct metadata_response_topic *t,
@@ -428,11 +409,10 @@ static size_t place_records(struct producing *p, struct rest_record **sorted)
     for (int32_t i = 0; i < p->job->n_records; i++) {
         struct rest_record *r = &p->job->records[i];
         if (r->partition < 0) {
-            r->partition =
-                r->key.n < 0 ? p->keyless_partition
-                             : (int32_t)(murmur2(r->key.p, (uint32_t)r->key.n) &
-                                         INT32_MAX) %
-                                   p->topic->n_partitions;
+            r->partition = r->key.n < 0
+                               ? p->keyless_partition
+                               : key_partition(r->key.p, (size_t)r->key.n,
+                                               p->topic->n_partitions);
         }
         if (r->partition < p->topic->n_partitions) {
             sorted[n++] = r;

@@ -150,6 +150,15 @@ static enum err check_new_keys(const struct image *image,
         decide_refuse(result, KAFKA_INVALID_CONFIG, "%s", obstacle);
         return ERR_INVALID;
     }
+    for (int i = 0; i < n && image_level(image) < LEVEL_CONDITIONS; i++) {
+        if (configs[i].value != NULL &&
+            strcmp(configs[i].name, "append.conditions") == 0) {
+            decide_refuse(result, KAFKA_INVALID_CONFIG,
+                          "Cannot set append.conditions until the cluster "
+                          "upgrade is finalized (flotilla cluster finalize).");
+            return ERR_INVALID;
+        }
+    }
     return leader_racks_check(image, configs, n, result);
 }
 

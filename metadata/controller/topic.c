@@ -668,6 +668,12 @@ static void add_partitions(struct decide *d, const struct image_topic *topic,
     mem_free(partitions);
 }
 
+static bool has_conditions(const struct image_topic *topic)
+{
+    const char *mode = image_topic_config(topic, "append.conditions");
+    return mode != NULL && strcmp(mode, "off") != 0;
+}
+
 void decide_create_partitions(struct decide *d, const struct change *change)
 {
     struct seen_name *seen = NULL;
@@ -692,6 +698,14 @@ void decide_create_partitions(struct decide *d, const struct change *change)
                 result, KAFKA_POLICY_VIOLATION,
                 "Topic '%.100s' is a read-only copy, and has the partitions of "
                 "its source. Add them there, or once it is writable.",
+                topic->name);
+        } else if (has_conditions(topic) && m->count > topic->n_partitions &&
+                   !mirror_is_read_only(topic->mirror.state)) {
+            decide_refuse(
+                result, KAFKA_POLICY_VIOLATION,
+                "Topic '%.100s' has append.conditions. More partitions would "
+                "move keys away from the records that conditions check. Stop "
+                "its writers, and set append.conditions=off first.",
                 topic->name);
         } else if (!decide_refuse_owned(d, topic, result)) {
             add_partitions(d, topic, m, change->validate_only, result);

@@ -137,6 +137,11 @@ uint64_t offset_map_bytes_for(uint64_t keys)
     return (keys / LOAD_PERCENT + 1) * 100 * sizeof(struct slot);
 }
 
+size_t offset_map_bytes(const struct offset_map *map)
+{
+    return map != NULL ? (size_t)map->n_slots * sizeof(struct slot) : 0;
+}
+
 uint64_t offset_map_count(const struct offset_map *map)
 {
     return map->count;

@@ -31,6 +31,8 @@ kafka_offset offset_map_get(const struct offset_map *map, const void *key,
 void offset_map_clear(struct offset_map *map);
 /* The `bytes_max` with which a map holds this many keys. */
 uint64_t offset_map_bytes_for(uint64_t keys);
+/* The memory that it has now; 0 for NULL. */
+size_t offset_map_bytes(const struct offset_map *map);
 uint64_t offset_map_count(const struct offset_map *map);
 
 #endif

@@ -6,6 +6,7 @@
 #include "base/codec/be.h"
 #include "base/crc32c.h"
 #include "base/mem.h"
+#include "partition/record/condition.h"
 #include "partition/limits.h"
 
 _Static_assert(BATCH_HEADER_SIZE == 57 + 4, "header ends with the count");
@@ -500,12 +501,34 @@ static void validate_record(const struct batch_record *record, int32_t i,
     }
 }
 
+static void validate_condition(const struct batch_record *record, int32_t i,
+                               const struct condition_rules *rules,
+                               struct batch_verdict *out)
+{
+    struct record_condition condition;
+    const char *problem =
+        condition_read(record, &out->header, rules, &condition);
+    /* Not INVALID_RECORD, which makes a writer read again and retry. */
+    if (problem != NULL && out->n_bad_records == 0) {
+        refuse_record(out, KAFKA_INVALID_REQUEST, i, problem);
+    }
+    if (out->conditions != NULL) {
+        out->conditions[i] = condition;
+        out->has_conditions |= condition_is_set(&condition);
+    }
+}
+
 static enum err validate_scan(struct scan *s, const struct batch_header *h,
                               const struct batch_limits *limits,
                               struct batch_verdict *out)
 {
     struct batch_record record;
+    bool reads_conditions = limits->conditions.mode != CONDITIONS_OFF;
     out->max_timestamp = -1;
+    if (reads_conditions && h->record_count <= LIMIT_CONDITION_RECORDS) {
+        out->conditions =
+            mem_alloc((size_t)h->record_count * sizeof *out->conditions);
+    }
     for (int32_t i = 0; i < h->record_count; i++) {
         enum err status = scan_record(s, &record);
         if (status != ERR_OK) {
@@ -518,7 +541,12 @@ static enum err validate_scan(struct scan *s, const struct batch_header *h,
         if (record.timestamp > out->max_timestamp) {
             out->max_timestamp = record.timestamp;
         }
-        validate_record(&record, i, limits, out);
+        if (reads_conditions) {
+            validate_condition(&record, i, &limits->conditions, out);
+        }
+        if (out->error != KAFKA_INVALID_REQUEST) {
+            validate_record(&record, i, limits, out);
+        }
     }
     return scan_rest(s);
 }
@@ -548,6 +576,8 @@ static bool validate_records(const uint8_t *batch, size_t size,
         return true;
     }
     forget_bad_records(out);
+    mem_free(out->conditions);
+    out->conditions = NULL;
     if (status == ERR_TOO_LARGE) {
         refuse(out, KAFKA_MESSAGE_TOO_LARGE,
                "The decompressed records are too large to validate; send "

@@ -97,6 +97,20 @@ void batch_write_empty(kafka_offset offset, int32_t last_offset_delta,
                        int32_t leader_epoch, uint8_t out[BATCH_HEADER_SIZE]);
 
 /* ---- validation at produce ----------------------------------------------- */
+enum append_conditions {
+    CONDITIONS_OFF,
+    CONDITIONS_OPTIONAL,
+    CONDITIONS_REQUIRED
+};
+/* For conditional append (condition.h). */
+struct condition_rules {
+    enum append_conditions mode;
+    uint64_t secret[2]; /* for hashing keys */
+    int32_t partition;
+    int32_t n_partitions; /* 0: only the keys are collected */
+    bool acks_all;
+};
+
 struct batch_limits {
     int32_t max_message_bytes; /* of the batch with its 12 bytes */
     int32_t segment_bytes;
@@ -107,6 +121,7 @@ struct batch_limits {
     int16_t api_version; /* of Produce; below 7 there is no zstd */
     bool transactions;   /* the cluster has them */
     bool own;            /* a coordinator's: its producer has no sequence */
+    struct condition_rules conditions;
 };
 
 struct batch_verdict {
@@ -119,6 +134,10 @@ struct batch_verdict {
     int32_t *bad_records;
     int32_t n_bad_records;
     size_t plain_bytes; /* unpacked for it */
+    /* One for each record; NULL if conditions are off, or the batch has more
+     * than LIMIT_CONDITION_RECORDS. mem_free. */
+    struct record_condition *conditions;
+    bool has_conditions; /* any of them is set */
 };
 
 /* Decides whether a client's batch may be appended, with one pass of CRC and

@@ -1,5 +1,8 @@
 #include "partition/record/key_hash.h"
 
+#include <endian.h>
+#include <string.h>
+
 static inline uint64_t turn(uint64_t x, int by)
 {
     return x << by | x >> (64 - by);
@@ -60,4 +63,29 @@ void key_hash(const uint64_t secret[2], const void *key, size_t size,
     out[0] = sip_end(v);
     v[1] ^= 0xdd;
     out[1] = sip_end(v);
+}
+
+/* MurmurHash2, with the seed of Kafka's Java client. */
+static uint32_t murmur2(const uint8_t *key, uint32_t size)
+{
+    const uint32_t m = 0x5bd1e995;
+    uint32_t hash = 0x9747b28c ^ size;
+    for (uint32_t at = 0; at < size; at += 4) {
+        uint32_t word = 0;
+        memcpy(&word, key + at, size - at < 4 ? size - at : 4);
+        word = le32toh(word);
+        if (size - at < 4) {
+            hash = (hash ^ word) * m;
+        } else {
+            word *= m;
+            hash = hash * m ^ (word ^ word >> 24) * m;
+        }
+    }
+    hash = (hash ^ hash >> 13) * m;
+    return hash ^ hash >> 15;
+}
+
+int32_t key_partition(const void *key, size_t size, int32_t n_partitions)
+{
+    return (int32_t)(murmur2(key, (uint32_t)size) & INT32_MAX) % n_partitions;
 }

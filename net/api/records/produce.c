@@ -432,7 +432,10 @@ static void part_begin(struct produce_call *call,
         .log_append_time_ms = -1,
         .log_start = {-1},
     };
-    /* The registry's own batches have no schema. */
+    /* The registry's own batches have no schema, and no condition headers. */
+    if (part->produce.expected_offset == NULL) {
+        part->produce.n_partitions = topic->n_partitions;
+    }
     if (schema_rules_apply(call->rules) &&
         part->produce.expected_offset == NULL) {
         part->rules = call->rules;

@@ -143,6 +143,7 @@ static void begin(void)
 #define FIELDS(X)                 \
     X(cleanup_delete)             \
     X(cleanup_compact)            \
+    X(conditions)                 \
     X(retention_ms)               \
     X(retention_bytes)            \
     X(segment_bytes)              \
@@ -295,6 +296,9 @@ static bool works_on_topics(const struct config_key *key)
         set(config_key_find(CONFIG_TOPIC, tier_switches[1]), "true");
         return reaches_partitions(
             config_key_find(CONFIG_TOPIC, tier_switches[0]));
+    }
+    if (strcmp(key->name, "append.conditions") == 0) {
+        finalize();
     }
     if (strstr(key->name, "confluent.") == key->name) {
         return changes_schema_rules(key);
