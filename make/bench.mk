@@ -93,6 +93,12 @@ bench-queues: deps-foreign
 	@$(MAKE) --no-print-directory all
 	@python3 $(BENCH) queues --build $(B) --scale $(SCALE) $(ARGS)
 
+# Conditional writes per second, beside NATS JetStream.
+.PHONY: bench-conditional
+bench-conditional: deps-foreign
+	@$(MAKE) --no-print-directory all
+	@python3 $(BENCH) conditional --build $(B) $(ARGS)
+
 # A million scheduled jobs: latency, lateness, traffic, failover and memory.
 .PHONY: bench-schedule
 bench-schedule: deps-foreign

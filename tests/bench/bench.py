@@ -24,6 +24,7 @@ from timed.runner import Runner  # noqa: E402
 TOOLS = {
     "backup": "backup_bench.py",
     "beside": "beside.py",
+    "conditional": "conditional_bench.py",
     "gateway": "gateway_bench.py",
     "gray": "gray/gray_bench.py",
     "growth": "growth.py",
