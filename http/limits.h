@@ -59,6 +59,8 @@
 #define LIMIT_REST_DECODED ((size_t)4 << 20)
 /* The most partitions in a cursor, which keeps the cursor within 16 KiB. */
 #define LIMIT_REST_PARTITIONS 1024
+/* The longest key in a cursor of /latest, for the same reason. */
+#define LIMIT_REST_CURSOR_KEY ((size_t)12000)
 /* The maximum number of idle idempotent producers per shard, and of
  * per-partition sequence numbers (about 100 bytes each) that they store in
  * total. */

@@ -183,7 +183,9 @@ static void end_page(struct rest_call *call)
     for (const struct page_record *r = d->page.unwritten; r != NULL;
          r = r->next) {
         struct rest_position *p = rest_read_position(d->read, r->raw.partition);
-        p->offset = r->raw.offset < p->offset ? r->raw.offset : p->offset;
+        if (p != NULL && r->raw.offset < p->offset) {
+            p->offset = r->raw.offset;
+        }
         d->read->n_records--;
     }
     drop_page(d);

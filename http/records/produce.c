@@ -6,12 +6,14 @@
 
 #include "broker/shard/shard.h"
 #include "http/call/call_impl.h"
+#include "http/call/controller.h"
 #include "http/call/kafka.h"
 #include "http/limits.h"
 #include "http/records/producers.h"
 #include "http/records/topic.h"
 #include "metadata/image/config_effective.h"
 #include "partition/record/key_hash.h"
+#include "partition/record/condition.h"
 #include "schema/init_producer_id.h"
 #include "schema/produce.h"
 
@@ -29,7 +31,8 @@ struct lane {
     int32_t *sequence;
     struct rest_record **records; /* the records without a result yet */
     int32_t n_left, n_batched;
-    int32_t batched_max; /* lowered when a batch was too large */
+    int32_t batched_max; /* lowered when a batch was too large, or a condition
+                            failed */
     struct buffer batch;
     bool uncertain; /* an earlier attempt may have written the batch */
     const struct produce_response_partition *result;
@@ -49,6 +52,8 @@ struct producing {
     uint64_t deadline_ms;
     unsigned attempts;
     bool names_records; /* the response has record_errors */
+    bool has_conditions;
+    bool has_unplaced_condition; /* on a record without a key or partition */
 };
 
 static void producing_free(void *arg)
@@ -74,6 +79,18 @@ static void set_error(struct rest_record *r, int16_t code, const char *message)
 {
     r->error = code;
     r->message = message != NULL ? message : rest_reason_of(code);
+}
+
+static bool is_conflict(int16_t code, struct wire_str message)
+{
+    size_t n = sizeof CONDITION_FAILED - 1;
+    return code == KAFKA_INVALID_RECORD && message.n >= (int32_t)n &&
+           memcmp(message.p, CONDITION_FAILED, n) == 0;
+}
+
+bool rest_record_conflicts(const struct rest_record *r)
+{
+    return is_conflict(r->error, wire_str_of(r->message));
 }
 
 static void finish(struct rest_call *call)
@@ -199,8 +216,10 @@ static bool lane_isolate_error(struct producing *p, struct lane *l,
 {
     bool too_large =
         code == KAFKA_MESSAGE_TOO_LARGE || code == KAFKA_RECORD_LIST_TOO_LARGE;
-    bool invalid =
-        code == KAFKA_INVALID_RECORD || code == KAFKA_INVALID_TIMESTAMP;
+    bool by_condition = code == KAFKA_INVALID_REQUEST ||
+                        is_conflict(code, l->result->error_message);
+    bool invalid = by_condition || code == KAFKA_INVALID_RECORD ||
+                   code == KAFKA_INVALID_TIMESTAMP;
     if (too_large && l->n_batched > 1) {
         l->batched_max = l->n_batched / 2;
     } else if (too_large) {
@@ -214,6 +233,10 @@ static bool lane_isolate_error(struct producing *p, struct lane *l,
         return p->names_records;
     } else if (!invalid || !fail_named_records(p, l)) {
         return false;
+    } else if (by_condition) {
+        /* The leader may name only one record at a time. Halving the batch
+         * keeps the bytes that are resent linear. */
+        l->batched_max = (l->n_batched + 1) / 2;
     }
     lane_drop_rejected(p, l);
     return true;
@@ -229,6 +252,12 @@ static bool lane_take_result(struct rest_call *call, struct lane *l)
     if (code == KAFKA_NONE) {
         lane_advance(l);
         return false;
+    }
+    if (l->result != NULL && is_conflict(code, l->result->error_message)) {
+        /* The leader looks for a duplicate first, so no earlier attempt was
+         * written. One may still arrive, with this sequence number. */
+        p->producer_is_spent |= l->uncertain;
+        l->uncertain = false;
     }
     if (l->result != NULL && !l->uncertain && lane_isolate_error(p, l, code)) {
         return false;
@@ -491,22 +520,52 @@ static void find_producer(struct rest_call *call)
                                            .arena = &p->round});
 }
 
+/* NULL if this broker does not know the topic. */
+static const char *topic_setting(const struct broker_shard *s,
+                                 const struct uuid *id, const char *key)
+{
+    const struct image_topic *topic = image_topic_by_id(s->image, id);
+    int source;
+    return topic == NULL
+               ? NULL
+               : config_topic_effective(
+                     s->image, topic, broker_current_config(s->broker),
+                     broker_node(s->broker), config_key_find(CONFIG_TOPIC, key),
+                     &source);
+}
+
 /* The batch size limit for the topic. Leaves a margin below max.message.bytes,
  * because compression can enlarge a batch. */
 static size_t batch_max_of(const struct broker_shard *s, const struct uuid *id)
 {
-    const struct image_topic *topic = image_topic_by_id(s->image, id);
-    long long most = BATCH_BYTES_MAX;
-    int source;
-    if (topic != NULL) {
-        const struct config_key *key =
-            config_key_find(CONFIG_TOPIC, "max.message.bytes");
-        most = strtoll(config_topic_effective(
-                           s->image, topic, broker_current_config(s->broker),
-                           broker_node(s->broker), key, &source),
-                       NULL, 10);
-    }
+    const char *setting = topic_setting(s, id, "max.message.bytes");
+    long long most =
+        setting != NULL ? strtoll(setting, NULL, 10) : BATCH_BYTES_MAX;
     return (size_t)(most < BATCH_BYTES_MAX ? most : BATCH_BYTES_MAX) / 8 * 7;
+}
+
+static void check_conditions(struct rest_call *call)
+{
+    const struct producing *p = call_of(call)->producing;
+    struct wire_str name = p->job->topic;
+    const char *setting =
+        topic_setting(call->shard, &p->topic->topic_id, "append.conditions");
+    bool enforced = setting != NULL && strcmp(setting, "off") != 0;
+    if (!enforced && !call_of(call)->synced) {
+        rest_metadata_sync(call, check_conditions);
+    } else if (!enforced) {
+        rest_fail(call, HTTP_BAD_REQUEST,
+                  "Topic %.*s does not check conditions. Set its "
+                  "append.conditions to optional or required.",
+                  name.n, name.p);
+    } else if (p->has_unplaced_condition && p->topic->n_partitions > 1) {
+        rest_fail(call, HTTP_BAD_REQUEST,
+                  "A record with `if_end` needs a `partition` or a `key`, "
+                  "because topic %.*s has several partitions.",
+                  name.n, name.p);
+    } else {
+        find_producer(call);
+    }
 }
 
 static void on_topic(struct rest_call *call,
@@ -520,7 +579,7 @@ static void on_topic(struct rest_call *call,
     p->topic = topic;
     p->keyless_partition = any_partition(topic, env_random(call->shard->env));
     p->batch_max = batch_max_of(call->shard, &topic->topic_id);
-    find_producer(call);
+    (p->has_conditions ? check_conditions : find_producer)(call);
 }
 
 void rest_produce_clear(struct rest_call *call)
@@ -557,6 +616,9 @@ void rest_produce(struct rest_call *call, struct rest_produce *job,
         r->error = KAFKA_NONE;
         r->message = NULL;
         p->cost += size_of(r);
+        p->has_conditions |= r->conditional;
+        p->has_unplaced_condition |=
+            r->conditional && r->partition < 0 && r->key.n < 0;
         lookup.partition =
             r->partition > lookup.partition ? r->partition : lookup.partition;
     }

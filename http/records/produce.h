@@ -14,6 +14,8 @@ struct rest_record {
     struct wire_bytes key, value; /* n == -1: null */
     struct record_header *headers;
     int32_t n_headers;
+    /* A header is a condition that the topic must enforce. */
+    bool conditional;
     /* rest_produce overwrites the next two fields with the values that it used.
      * For partition -1, it hashes the key as Java's producer does, or picks any
      * partition if there is no key. */
@@ -26,6 +28,9 @@ struct rest_record {
     const char *message; /* error text; valid until the next rest_produce */
 };
 
+/* Whether the record was rejected because its condition failed. */
+bool rest_record_conflicts(const struct rest_record *r);
+
 struct rest_produce {
     struct wire_str topic;
     /* The caller must first pass the record count to rest_admit_records. */
@@ -35,16 +40,18 @@ struct rest_produce {
     /* Create a missing topic, if auto.create.topics.enable allows it. */
     bool auto_create;
     int32_t timeout_ms; /* 0: LIMIT_REST_TIMEOUT_MS */
-    /* If set, a record that the leader rejects for its size, key or timestamp
-     * fails alone. If not set, the later records for the same partition are not
-     * sent. */
+    /* If set, a record that the leader rejects for its size, key, timestamp or
+     * condition fails alone. If not set, the later records for the same
+     * partition are not sent. */
     bool skips_rejected;
     /* Result: the first record with an error, or NULL. An error of the whole
      * topic is reported in every record, and sets `topic_failed`. */
     const struct rest_record *failed;
     bool topic_failed;
 };
-/* `produce` and its records must live until `done`. */
+/* `produce` and its records must live until `done`. Ends the call with status
+ * 400 if a record's condition would be ignored, or has no definite partition.
+ */
 void rest_produce(struct rest_call *call, struct rest_produce *produce,
                   rest_step done);
 /* After `done`: frees the batches and the error messages early. */

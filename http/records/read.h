@@ -30,7 +30,9 @@ struct rest_position {
 
 struct rest_read_record {
     int32_t partition;
-    int64_t offset;
+    int64_t offset; /* -1: a key without a value, in /latest */
+    bool has_position;
+    int64_t position; /* in /latest: how far the partition was read */
     const struct batch_header *batch;
     struct batch_record record;
 };
@@ -56,6 +58,7 @@ struct rest_read {
     /* Report a deleted topic or an offset beyond the end in the position's
      * `error`, instead of ending the call. */
     bool lenient;
+    bool needs_all;      /* opening fails if any partition is unavailable */
     bool impatient;      /* an empty page does not wait for an election */
     int32_t fetch_bytes; /* 0: LIMIT_REST_PAGE */
     /* Receives each record, possibly on a worker thread (see rest_work).
@@ -70,6 +73,8 @@ struct rest_read {
  * partitions, from, timestamp, last and isolation, and the Last-Event-ID
  * header. False: the call has ended with status 400. */
 bool rest_read_from_query(struct rest_call *call, struct rest_read *read);
+/* The same for only the parameters partitions and isolation. */
+bool rest_read_select(struct rest_call *call, struct rest_read *read);
 bool rest_read_from_cursor(struct rest_call *call, struct rest_read *read,
                            struct wire_str cursor);
 /* Looks up the topic and resolves the start offsets. */

@@ -113,6 +113,22 @@ bool rest_read_from_cursor(struct rest_call *call, struct rest_read *read,
     return true;
 }
 
+bool rest_read_select(struct rest_call *call, struct rest_read *read)
+{
+    struct wire_str partitions = rest_query(call, "partitions");
+    int isolation = 0;
+    if (!rest_query_choice(call, "isolation", "read_committed|read_uncommitted",
+                           &isolation)) {
+        return false;
+    }
+    read->uncommitted = isolation == 1;
+    read->all_partitions = partitions.n < 0;
+    return read->all_partitions ||
+           read_partitions(
+               call, read,
+               (struct http_text){partitions.p, (size_t)partitions.n});
+}
+
 bool rest_read_from_query(struct rest_call *call, struct rest_read *read)
 {
     struct http_text event =
@@ -120,19 +136,7 @@ bool rest_read_from_query(struct rest_call *call, struct rest_read *read)
     struct wire_str cursor = event.n > 0
                                  ? (struct wire_str){event.p, (int32_t)event.n}
                                  : rest_query(call, "cursor");
-    struct wire_str partitions = rest_query(call, "partitions");
-    int isolation = 0;
-    if (!read_start(call, read) ||
-        !rest_query_choice(call, "isolation", "read_committed|read_uncommitted",
-                           &isolation)) {
-        return false;
-    }
-    read->uncommitted = isolation == 1;
-    read->all_partitions = partitions.n < 0;
-    return (read->all_partitions ||
-            read_partitions(
-                call, read,
-                (struct http_text){partitions.p, (size_t)partitions.n})) &&
+    return read_start(call, read) && rest_read_select(call, read) &&
            (cursor.n <= 0 || rest_read_from_cursor(call, read, cursor));
 }
 
@@ -224,7 +228,8 @@ static int32_t count_unresolved(const struct rest_read *read)
  * cursor. */
 static bool may_defer(const struct rest_call *call, const struct reading *g)
 {
-    return !g->opening || (env_now_ms(call->shard->env) - g->begun_ms >=
+    return !g->opening || (!g->read->needs_all &&
+                           env_now_ms(call->shard->env) - g->begun_ms >=
                                LIMIT_REST_PARTIAL_MS &&
                            count_unresolved(g->read) < g->read->n_positions &&
                            image_level(call->shard->image) >= LEVEL_RECOVERY);

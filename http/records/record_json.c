@@ -3,11 +3,14 @@
 #include "base/digest.h"
 #include "base/utf8.h"
 #include "http/limits.h"
+#include "partition/record/condition.h"
 
 /* A header's fields are also the first four fields of a record. */
 #define HEADER_FIELDS "key|key_encoding|value|value_encoding"
-#define RECORD_FIELDS \
-    HEADER_FIELDS "|partition|timestamp|headers|offset|topic|delivery_count"
+#define RECORD_FIELDS                                                    \
+    HEADER_FIELDS                                                        \
+    "|partition|timestamp|headers|offset|topic|delivery_count|position|" \
+    "if_end|if_unchanged"
 enum field {
     KEY,
     KEY_ENCODING,
@@ -19,11 +22,15 @@ enum field {
     OFFSET,
     TOPIC,
     DELIVERY_COUNT,
+    POSITION,
+    IF_END,
+    IF_UNCHANGED,
     N_FIELDS
 };
 static const char *const names[] = {
-    "key",       "key_encoding", "value",  "value_encoding",
-    "partition", "timestamp",    "headers"};
+    "key",         "key_encoding", "value",   "value_encoding",
+    "partition",   "timestamp",    "headers", [IF_END] = "if_end",
+    "if_unchanged"};
 #define PAGE_DEPTH 3 /* nesting depth of a value in {"records": [{...}]} */
 #define NAME_SHOWN_MAX 64
 
@@ -79,8 +86,16 @@ void record_json_write(struct json_out *o, const struct rest_read_record *r,
     const struct batch_record *record = &r->record;
     struct record_header h;
     json_out_int(o, "partition", r->partition);
-    json_out_int64(o, "offset", r->offset);
-    json_out_int64(o, "timestamp", record->timestamp);
+    if (r->offset < 0) {
+        json_out_null(o, "offset");
+        json_out_null(o, "timestamp");
+    } else {
+        json_out_int64(o, "offset", r->offset);
+        json_out_int64(o, "timestamp", record->timestamp);
+    }
+    if (r->has_position) {
+        json_out_int64(o, "position", r->position);
+    }
     write_data(o, KEY, (struct wire_bytes){record->key, record->key_size},
                encoding);
     write_data(o, VALUE, (struct wire_bytes){record->value, record->value_size},
@@ -265,7 +280,7 @@ static bool read_header(struct record_reader *r, struct json_in name,
 }
 
 static bool read_headers(struct record_reader *r, struct json_in list,
-                         struct rest_record *out)
+                         bool conditional, struct rest_record *out)
 {
     int32_t n = json_in_count(list);
     bool by_name = r->command_line && json_in_type(list) == JSON_IN_OBJECT;
@@ -276,7 +291,8 @@ static bool read_headers(struct record_reader *r, struct json_in list,
     if (n > LIMIT_REST_RECORD_HEADERS) {
         return reject(r, "the record has too many headers; use a Kafka client");
     }
-    out->headers = arena_array(r->arena, (size_t)n, sizeof *out->headers);
+    out->headers =
+        arena_array(r->arena, (size_t)n + conditional, sizeof *out->headers);
     for (struct json_in name, item = {0}; json_in_next(list, &name, &item);) {
         struct record_header *h = &out->headers[out->n_headers];
         if (!read_header(r, name, item, h)) {
@@ -288,6 +304,49 @@ static bool read_headers(struct record_reader *r, struct json_in list,
         out->n_headers += !is_outdated_header(r, h);
     }
     return true;
+}
+
+void record_set_condition(struct rest_record *r, const char *header,
+                          int64_t offset, struct arena *arena)
+{
+    const char *text = arena_printf(arena, "%lld", (long long)offset);
+    int32_t n = 0;
+    for (int32_t i = 0; i < r->n_headers; i++) {
+        r->headers[n] = r->headers[i];
+        n += !condition_is_header(&r->headers[n]);
+    }
+    r->headers[n] =
+        (struct record_header){(const uint8_t *)header, (int32_t)strlen(header),
+                               (const uint8_t *)text, (int32_t)strlen(text)};
+    r->n_headers = n + 1;
+    r->conditional = true;
+}
+
+/* Null is rejected, because a script that has lost its position must not write
+ * unconditionally. */
+static bool read_condition(struct record_reader *r,
+                           const struct json_in *fields,
+                           struct rest_record *out)
+{
+    enum field field = fields[IF_END].p != NULL ? IF_END : IF_UNCHANGED;
+    int64_t offset;
+    if (r->command_line) {
+        return reject(
+            r,
+            "a condition is not a field here; use --if-end or --if-unchanged");
+    }
+    if (field == IF_END && fields[IF_UNCHANGED].p != NULL) {
+        return reject(r,
+                      "a record cannot have both `if_end` and `if_unchanged`");
+    }
+    if (!json_in_int(fields[field], 0, INT64_MAX, &offset)) {
+        return invalid(r, field, "an offset");
+    }
+    record_set_condition(
+        out, field == IF_END ? CONDITION_IF_END : CONDITION_IF_UNCHANGED,
+        offset, r->arena);
+    return field == IF_END || out->key.n >= 0 ||
+           reject(r, "a record with `if_unchanged` needs a `key`");
 }
 
 bool record_json_read(struct record_reader *r, struct json_in json,
@@ -325,7 +384,10 @@ bool record_json_read(struct record_reader *r, struct json_in json,
     bool prefixed =
         fields[TOPIC].p != NULL ||
         (r->command_line && json_in_type(fields[OFFSET]) != JSON_IN_STRING);
+    bool conditional =
+        fields[IF_END].p != NULL || fields[IF_UNCHANGED].p != NULL;
     return read_side(r, fields, SIDE_KEY, prefixed, &out->key) &&
            read_side(r, fields, SIDE_VALUE, prefixed, &out->value) &&
-           read_headers(r, fields[HEADERS], out);
+           read_headers(r, fields[HEADERS], conditional, out) &&
+           (!conditional || read_condition(r, fields, out));
 }

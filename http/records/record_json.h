@@ -22,6 +22,11 @@ enum record_encoding { RECORD_JSON, RECORD_UTF8, RECORD_BASE64 };
 void record_json_write(struct json_out *o, const struct rest_read_record *r,
                        enum record_encoding encoding);
 
+/* Replaces the record's condition headers, which may be a copy of an earlier
+ * record's. `headers` must have space for one more. */
+void record_set_condition(struct rest_record *r, const char *header,
+                          int64_t offset, struct arena *arena);
+
 struct record_reader {
     /* Parsed records point into the arena and the JSON text. */
     struct arena *arena;

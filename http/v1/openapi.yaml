@@ -107,6 +107,45 @@ paths:
             text/event-stream: {}
         default: {$ref: "#/components/responses/Error"}
 
+  /v1/topics/{topic}/latest:
+    parameters:
+      - $ref: "#/components/parameters/topic"
+      - $ref: "#/components/parameters/int64"
+    get:
+      operationId: readLatest
+      summary: Read the current value of one key, or of each key
+      description: Each request reads the selected partitions from start to end, and fails if one is unavailable.
+      parameters:
+        - {name: key, in: query, description: Only this key., schema: {type: string}}
+        - {name: key_encoding, in: query, schema: {enum: [utf8, base64], default: utf8}}
+        - name: cursor
+          in: query
+          description: From an earlier page of this route. Repeat the other parameters.
+          schema: {type: string}
+        - name: partitions
+          in: query
+          description: Such as `0,4-7`. The default is all.
+          schema: {type: string, pattern: "^[0-9]+(-[0-9]+)?(,[0-9]+(-[0-9]+)?)*$"}
+        - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 10000, default: 10000}}
+        - {name: isolation, in: query, schema: {enum: [read_committed, read_uncommitted], default: read_committed}}
+        - {name: encoding, in: query, schema: {enum: [json, utf8, base64], default: utf8}}
+        - {name: decode, in: query, schema: {type: boolean, default: false}}
+      responses:
+        "200":
+          description: |
+            The last record of each key in each partition, sorted by key, without deleted keys. A `key`
+            without a value has a record in its murmur2 partition, whose value, offset and timestamp are null.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [records, at_end]
+                properties:
+                  records: {type: array, items: {$ref: "#/components/schemas/LatestRecord"}}
+                  at_end: {type: boolean, description: There are no more keys.}
+                  cursor: {type: string, description: Present unless `at_end` is true.}
+        default: {$ref: "#/components/responses/Error"}
+
   /v1/topics/{topic}/encode:
     parameters:
       - $ref: "#/components/parameters/topic"
@@ -602,6 +641,13 @@ components:
     NewRecord:
       allOf:
         - $ref: "#/components/schemas/RecordFields"
+        - properties:
+            if_end:
+              $ref: "#/components/schemas/Integer"
+              description: Write only if the partition ends at this offset. The topic must have `append.conditions`.
+            if_unchanged:
+              $ref: "#/components/schemas/Integer"
+              description: Write only if the key has no record at or after this offset. Excludes `if_end`.
       unevaluatedProperties: false
     RecordFields:
       type: object
@@ -614,6 +660,7 @@ components:
             Marks a record from `flotilla consume --json`, in which a string that begins with
             `base64:` is binary data. Its value is ignored.
         delivery_count: {description: Ignored by produce.}
+        position: {description: Ignored by produce.}
         timestamp: {$ref: "#/components/schemas/OptionalInteger"}
         key: {$ref: "#/components/schemas/Data"}
         key_encoding: {$ref: "#/components/schemas/Encoding"}
@@ -634,6 +681,20 @@ components:
             offset: {$ref: "#/components/schemas/Integer"}
             key_schema: {$ref: "#/components/schemas/RecordSchema"}
             key_decoded: {description: "The key as JSON. Numbers are exact, and can exceed a double."}
+            value_schema: {$ref: "#/components/schemas/RecordSchema"}
+            value_decoded: {description: The value as JSON.}
+      unevaluatedProperties: false
+    LatestRecord:
+      allOf:
+        - $ref: "#/components/schemas/RecordFields"
+        - required: [partition, offset, timestamp, position, key, value, headers]
+          properties:
+            offset: {$ref: "#/components/schemas/OptionalInteger"}
+            position:
+              $ref: "#/components/schemas/Integer"
+              description: The offset up to which the partition was read. Pass it as `if_unchanged` or `if_end`.
+            key_schema: {$ref: "#/components/schemas/RecordSchema"}
+            key_decoded: {description: The key as JSON.}
             value_schema: {$ref: "#/components/schemas/RecordSchema"}
             value_decoded: {description: The value as JSON.}
       unevaluatedProperties: false
@@ -668,6 +729,7 @@ components:
           offset: {$ref: "#/components/schemas/Integer"}
           timestamp: {$ref: "#/components/schemas/Integer"}
           error: {type: string, description: Only after REQUEST_TIMED_OUT may the record have been written.}
+          conflict: {type: boolean, description: "The record's condition failed. If it is the first error, the status is 409."}
     Page:
       type: object
       required: [records, cursor, at_end, warnings]

@@ -44,6 +44,9 @@ static void write_results(struct rest_call *call)
         } else {
             json_out_text(o, "error", kafka_error_name(r->error));
         }
+        if (rest_record_conflicts(r)) {
+            json_out_bool(o, "conflict", true);
+        }
         json_out_end(o);
     }
 }
@@ -87,8 +90,9 @@ static void send_results(struct rest_call *call)
 {
     const struct rest_produce *job = call->state;
     warn_of_missing_schema(call, job);
-    rest_respond(call, job->failed == NULL
-                           ? HTTP_OK
+    rest_respond(call, job->failed == NULL ? HTTP_OK
+                       : rest_record_conflicts(job->failed)
+                           ? HTTP_CONFLICT
                            : rest_status_of(job->failed->error));
 }
 

@@ -63,6 +63,7 @@ static void get_health(struct rest_call *call)
 static const struct rest_route routes[] = {
     {"POST", "/v1/topics/{topic}/records", v1_produce, REST_LARGE_BODY},
     {"GET", "/v1/topics/{topic}/records", v1_consume, 0},
+    {"GET", "/v1/topics/{topic}/latest", v1_latest, 0},
     {"POST", "/v1/topics/{topic}/encode", rest_encode,
      REST_LARGE_BODY | REST_NO_QUERY},
     {"GET", "/v1/topics", v1_topic_list, 0},

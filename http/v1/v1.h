@@ -11,6 +11,9 @@ extern const struct rest_api v1_api;
 void v1_produce(struct rest_call *call);
 void v1_consume(struct rest_call *call);
 
+/* latest.c */
+void v1_latest(struct rest_call *call);
+
 /* topics.c */
 void v1_topic_list(struct rest_call *call);
 void v1_topic_create(struct rest_call *call);

@@ -70,7 +70,7 @@ def test_other_spellings_get_a_suggestion(flotilla: str, port: int) -> None:
 
 
 def test_a_newer_option_leaves_released_abbreviations_working(flotilla: str) -> None:
-    for line in "topic list --pro", "topic list --pr", "topic list --prof":
+    for line in "topic list --pro", "topic list --pr", "topic list --prof", "consume t --la":
         done = capture([flotilla, *line.split(), "client.id=x", "--help"], text=True)
         assert done.returncode == 0, (line, done.stderr)
 

@@ -478,6 +478,7 @@ const struct cli_status cli_statuses[] = {{EXIT_DONE, "success"},
                                           {EXIT_NOT_FOUND, "not found"},
                                           {EXIT_REFUSED, "rejected as unsafe"},
                                           {EXIT_PARTLY, "partial success"},
+                                          {EXIT_CONFLICT, "condition failed"},
                                           {EXIT_TIMED_OUT, "timeout"},
                                           {0, NULL}};
 
@@ -608,10 +609,10 @@ static void tell_getopt(const struct cli_option *options, int n,
     strcpy(shorts, "h");
 }
 
-/* An abbreviation that release 0.5.0 accepted, such as --pro, must not become
- * ambiguous through one of these. */
-static const char *const newer_options[] = {"min-faults", "profile",
-                                            "repeat-for", "unused", NULL};
+/* An abbreviation that an earlier release accepted, such as --pro, must not
+ * become ambiguous through one of these. */
+static const char *const newer_options[] = {
+    "latest", "min-faults", "profile", "repeat-for", "unused", NULL};
 #define ABBREVIATIONS_MAX 32
 
 static bool is_newer_option(const char *name)

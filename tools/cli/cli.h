@@ -16,6 +16,7 @@ enum exit_status {
     EXIT_NOT_FOUND = 3,
     EXIT_REFUSED = 4, /* unsafe */
     EXIT_PARTLY = 5,
+    EXIT_CONFLICT = 6,
     EXIT_TIMED_OUT = 124
 };
 

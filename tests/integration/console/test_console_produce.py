@@ -104,6 +104,15 @@ def test_resend_keeps_bytes_only_where_their_schema_suits(console, cluster):
         assert (written.value(), written.headers()) == expected, topic
 
 
+def test_resend_drops_conditions(console, cluster):
+    headers = [("flotilla-if-end", b"0"), ("source", b"web"), ("flotilla-if-unchanged", b"0")]
+    cluster.topic("decided", [{"value": b"v", "headers": headers}])
+    console.open("topics/decided?record=0:0")
+    console.click("Resend")
+    console.confirm()
+    assert cluster.read("decided", 2)[1].headers() == [("source", b"web")]
+
+
 def test_resend_keeps_the_protobuf_message_of_a_subject_with_another_name(console, cluster):
     framed = prefix(cluster, "shop.Refunded", EVENTS, schemaType="PROTOBUF") + b"\2\2"
     cluster.topic("events", [framed + b"\n\1a"])

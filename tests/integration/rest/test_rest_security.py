@@ -209,6 +209,7 @@ def allowed_over_http(http, name, way):
         "delete": http.delete(f"{topic}-{way}"),
         "delete-group": http.delete(f"{group}-absent"),
     }
+    assert http.get(f"{topic}/latest").status_code == responses["consume"].status_code
     for key, response in responses.items():
         assert response.status_code in ((403, 404) if key == "delete-group" else (200, 204, 403)), (
             key

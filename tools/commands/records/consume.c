@@ -13,6 +13,7 @@
 #include "tools/client/metadata.h"
 #include "tools/client/properties.h"
 #include "tools/client/client.h"
+#include "tools/commands/records/consume_latest.h"
 #include "tools/commands/records/consume_share.h"
 #include "tools/commands/records/uncommitted_records.h"
 #include "tools/cli/interrupt.h"
@@ -34,6 +35,7 @@ const struct cli_option consume_options[] = {
     {"partition", 'p', "NUMBER", "only this partition (may be repeated)"},
     {"key", 'k', "KEY", "only records with this key; base64:... if binary"},
     {"last", 0, "COUNT", "print the newest COUNT records overall, and exit"},
+    {"latest", 0, NULL, "print the current value of each key, and exit"},
     {"exit", 'e', NULL, "exit at the end of the partitions"},
     {"count", 'n', "COUNT", "exit after this many records"},
     {"idle", 0, "SECONDS",
@@ -61,6 +63,11 @@ const char consume_more[] =
     "-N counts the records of each partition, and +N its offsets.\n"
     "--last merges the partitions by timestamp. With --key, -N, --last and\n"
     "--count count only the matching records.\n"
+    "--latest reads one whole topic, and prints each key's last record unless\n"
+    "it is a tombstone, sorted by key. Without --key, FORMAT is '%k\\t%v\\n' "
+    "by\n"
+    "default. %P, or position with --json, is how far the partition was read:\n"
+    "pass it to produce --if-unchanged. A --key without a value has it too.\n"
     "With --group, --offset is beginning or end, and applies where the group\n"
     "has no committed offset. --wait is the timeout for fetching existing\n"
     "records. New records are awaited indefinitely, or for --idle.\n"
@@ -74,6 +81,7 @@ const char consume_more[] =
     "Examples:\n"
     "  flotilla consume orders -o -5 -e\n"
     "  flotilla consume orders --key alice --last 1\n"
+    "  flotilla consume accounts --latest --key alice --json\n"
     "  flotilla consume orders returns -f '%t %p %o %k %v\\n'\n"
     "  flotilla consume orders -o @-2h --until @-1h\n"
     "  flotilla consume jobs -g workers --share -n 1\n"
@@ -1277,21 +1285,27 @@ static int consume_log(struct consuming *c)
 
 int consume_run(struct cli *cli)
 {
+    bool lists_keys = cli_has(cli, "latest") && !cli_has(cli, "key");
     struct consuming c = {
         .cli = cli,
         .style.format =
-            cli_has(cli, "json") ? NULL : cli_value(cli, "format", "%v\\n"),
+            cli_has(cli, "json")
+                ? NULL
+                : cli_value(cli, "format", lists_keys ? "%k\\t%v\\n" : "%v\\n"),
         .ends = cli_has(cli, "exit") || cli_has(cli, "until") ||
                 cli_has(cli, "last"),
         .newest = {.n = (size_t)cli_number(cli, "last", 0, 1,
                                            NEWEST_RECORDS_MAX)},
         .left = cli_number(cli, "count", -1, 1, INT64_MAX),
         .idle_ms = cli_number(cli, "idle", 0, 1, 86400) * 1000};
+    consume_latest_check(cli);
     consume_share_check(cli);
     check_options(&c);
     c.style.schemas = record_schemas_for_consume(cli, &c.status);
     if (c.status == EXIT_DONE) {
-        c.status = cli_has(cli, "share")
+        c.status = cli_has(cli, "latest")
+                       ? consume_latest(cli, &c.style, c.left)
+                   : cli_has(cli, "share")
                        ? consume_share(cli, &c.style, c.left, c.idle_ms)
                        : consume_log(&c);
     }

@@ -4,11 +4,13 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "base/limits.h"
 #include "base/mem.h"
 #include "base/utf8.h"
+#include "partition/record/condition.h"
 #include "tools/client/properties.h"
 #include "tools/client/client.h"
 #include "tools/cli/input.h"
@@ -16,7 +18,7 @@
 #include "tools/commands/records/line_record.h"
 #include "tools/commands/records/record_schemas.h"
 #include "tools/client/registry/registry_client.h"
-#include "tools/commands/records/zero_timestamp.h"
+#include "tools/commands/records/produce_if.h"
 #include "tools/cli/progress.h"
 #include "tools/query/configs.h"
 #include "tools/query/where.h"
@@ -37,6 +39,9 @@ const struct cli_option produce_options[] = {
     {"json", 'j', NULL, "read JSON objects, as printed by consume --json"},
     {"keep-timestamps", 0, NULL, "with --json, use each record's timestamp"},
     {"null", 'Z', NULL, "write empty keys and values as null"},
+    {"if-end", 0, "OFFSET", "write only if the partition ends at OFFSET"},
+    {"if-unchanged", 0, "OFFSET",
+     "write only if the key has no record at or after OFFSET"},
     {"subject", 0, "SUBJECT", "encode JSON values with this subject's schema"},
     {"schema-version", 0, "NUMBER", "its version (default: the latest)"},
     {"message", 0, "NAME", "its Protobuf message (default: the first)"},
@@ -63,12 +68,16 @@ const char produce_more[] =
     "clients.\n" WHERE_TIMES
     "With --json, the optional fields are key, value, headers (a list of\n"
     "[name, value]) and partition. null is a null, \"base64:...\" is binary\n"
-    "data, and other JSON values are written verbatim. The fields topic and\n"
-    "offset are ignored, and so is timestamp without --keep-timestamps. A\n"
-    "copy of a topic needs as many partitions as the original. Records from\n"
-    "the REST API and the console's exports are accepted too.\n"
+    "data, and other JSON values are written verbatim. The fields topic,\n"
+    "offset and position are ignored, and so is timestamp without\n"
+    "--keep-timestamps. A copy of a topic needs as many partitions as the\n"
+    "original. Records from the REST API and the console's exports are\n"
+    "accepted too.\n"
     "With --subject, values are JSON as consume --decode prints it, and get\n"
     "the prefix with the schema id. A null value stays a tombstone.\n"
+    "--if-end and --if-unchanged write exactly one record, to a topic with\n"
+    "append.conditions, and exit with 6 if the condition fails. OFFSET is the\n"
+    "position that consume --latest prints. Keys are partitioned as by Java.\n"
     "Examples:\n"
     "  echo 'k1:hello' | flotilla produce greetings -K :\n"
     "  flotilla produce orders -l monday.tsv -l tuesday.tsv -K '\\t'\n"
@@ -76,6 +85,7 @@ const char produce_more[] =
     "  echo '{\"key\":\"k1\",\"value\":{\"n\":1}}' | flotilla produce "
     "greetings "
     "--json\n"
+    "  echo 90 | flotilla produce accounts -k alice --if-unchanged 17\n"
     "  flotilla consume greetings -e --json | flotilla produce copy --json\n";
 
 #define FILES_MAX 256
@@ -87,21 +97,23 @@ const char produce_more[] =
 
 struct producing {
     const struct cli *cli;
-    rd_kafka_t *rk;
+    rd_kafka_t *rk; /* NULL with a condition */
     rd_kafka_topic_t *topic;
     rd_kafka_headers_t *headers; /* NULL: none */
     int32_t partition;
     const char *key;   /* of records that have none; NULL: null */
     int64_t timestamp; /* 0: now */
     struct line_form form;
-    struct zero_producer zero;
+    struct direct_producer direct;
+    struct produce_if condition;
     struct record_schemas *schemas; /* NULL: nothing is encoded */
     char separator[256];
     bool verbose, json, keeps_timestamps;
     bool noted_quotes; /* of a spreadsheet */
     bool checked_subject;
-    bool whole;   /* an input is a record */
-    bool stalled; /* nothing was answered for longer than --wait */
+    bool has_condition_header; /* of any record so far */
+    bool whole;                /* an input is a record */
+    bool stalled;              /* nothing was answered for longer than --wait */
     int n_inputs;
     struct input *inputs;
     struct progress progress;
@@ -158,9 +170,34 @@ static rd_kafka_headers_t *read_headers(const struct cli *cli)
 static bool attend(void *arg)
 {
     struct producing *p = arg;
-    rd_kafka_poll(p->rk, 0);
-    p->stalled = client_stalled(p->cli, &p->pace);
+    if (p->rk != NULL) {
+        rd_kafka_poll(p->rk, 0);
+        p->stalled = client_stalled(p->cli, &p->pace);
+    }
     return !interrupt_came() && !p->stalled;
+}
+
+static bool has_header(const struct line_record *r, const char *name)
+{
+    const void *value;
+    size_t size;
+    return r->headers != NULL &&
+           rd_kafka_header_get_last(r->headers, name, &value, &size) ==
+               RD_KAFKA_RESP_ERR_NO_ERROR;
+}
+
+static void hold_record(struct producing *p, const struct line_record *r,
+                        int64_t timestamp)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_REALTIME, &now);
+    if (timestamp == 0) {
+        timestamp = (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+    }
+    produce_if_hold(&p->condition, r, r->zero_timestamp ? 0 : timestamp);
+    if (r->headers != NULL) {
+        rd_kafka_headers_destroy(r->headers);
+    }
 }
 
 /* Waits while the queue is full, but no longer than --wait. */
@@ -172,6 +209,12 @@ static void send_record(struct producing *p, const struct line_record *r)
     /* The timestamp -1 is kept, unless --timestamp supplies a real one. */
     int64_t timestamp =
         r->timestamp > 0 || p->timestamp == 0 ? r->timestamp : p->timestamp;
+    if (p->condition.option != NULL) {
+        hold_record(p, r, timestamp);
+        return;
+    }
+    p->has_condition_header |= has_header(r, CONDITION_IF_END) ||
+                               has_header(r, CONDITION_IF_UNCHANGED);
     do {
         err = rd_kafka_producev(
             p->rk, RD_KAFKA_V_RKT(p->topic), RD_KAFKA_V_PARTITION(r->partition),
@@ -280,7 +323,12 @@ static void send_zero_timestamp(struct producing *p, struct line_record r)
     flush(p);
     client_due(&p->pace);
     if (!p->stalled) {
-        m.err = zero_producer_send(&p->zero, &r, &m.offset);
+        struct arena arena = {0};
+        struct rest_record record = direct_record(&r, 0, &arena);
+        direct_producer_send(&p->direct, &record);
+        arena_free(&arena);
+        m.err = record.error;
+        m.offset = record.offset;
         p->stalled = m.err == RD_KAFKA_RESP_ERR_REQUEST_TIMED_OUT;
     }
     if (!p->stalled) {
@@ -304,7 +352,7 @@ static bool send_json(struct producing *p, char *line, size_t n)
     }
     bool ok = line_record_from_json(line, n, &r, p->why, sizeof p->why) &&
               complete_record(p, &r);
-    if (ok && r.zero_timestamp) {
+    if (ok && r.zero_timestamp && p->condition.option == NULL) {
         send_zero_timestamp(p, r);
     } else if (ok) {
         send_record(p, &r);
@@ -520,9 +568,11 @@ static size_t line_max(const struct producing *p)
 {
     char codec[16] = "", bytes[16] = RECORD_BYTES_MAX;
     size_t codec_size = sizeof codec, bytes_size = sizeof bytes;
-    const rd_kafka_conf_t *conf = rd_kafka_conf(p->rk);
-    (void)rd_kafka_conf_get(conf, "compression.codec", codec, &codec_size);
-    (void)rd_kafka_conf_get(conf, "message.max.bytes", bytes, &bytes_size);
+    if (p->rk != NULL) {
+        const rd_kafka_conf_t *conf = rd_kafka_conf(p->rk);
+        (void)rd_kafka_conf_get(conf, "compression.codec", codec, &codec_size);
+        (void)rd_kafka_conf_get(conf, "message.max.bytes", bytes, &bytes_size);
+    }
     size_t max = strtoul(bytes, NULL, 10);
     if (max < LIMIT_ENTRY_BYTES ||
         (strcmp(codec, "none") == 0 &&
@@ -564,6 +614,12 @@ static const char *invalid_record_detail(const struct producing *p)
 {
     static const char *const sides[] = {"confluent.key.schema.validation",
                                         "confluent.value.schema.validation"};
+    if (p->has_condition_header &&
+        !topic_key_is(p, "append.conditions", "off")) {
+        return "the broker rejected them as invalid, perhaps because the "
+               "condition in a header failed. Remove the header, or use "
+               "--if-end or --if-unchanged";
+    }
     if (topic_key_is(p, sides[0], "false") &&
         topic_key_is(p, sides[1], "false")) {
         return "the broker rejected them as invalid; a compacted topic "
@@ -592,6 +648,12 @@ static const char *error_detail(const struct producing *p)
     }
     if (p->error == RD_KAFKA_RESP_ERR_INVALID_RECORD) {
         return invalid_record_detail(p);
+    }
+    if (p->error == RD_KAFKA_RESP_ERR_INVALID_REQUEST &&
+        !topic_key_is(p, "append.conditions", "off")) {
+        return "a condition is missing or not valid. A topic with "
+               "append.conditions=required accepts only records with a "
+               "condition: write each with --if-end or --if-unchanged";
     }
     if (client_cause(p->rk, p->error) ==
         RD_KAFKA_RESP_ERR_CLUSTER_AUTHORIZATION_FAILED) {
@@ -667,7 +729,7 @@ static rd_kafka_t *make_producer(struct producing *p)
     rd_kafka_conf_t *conf = client_conf(cli);
     client_set_acks(cli, conf);
     client_set(cli, conf, "compression.codec",
-               compression(cli, &p->zero.codec));
+               compression(cli, &p->direct.codec));
     client_set(cli, conf, "queue.buffering.max.ms", "5");
     client_set(cli, conf, "message.max.bytes", RECORD_BYTES_MAX);
     rd_kafka_conf_set_dr_msg_cb(conf, on_delivered);
@@ -776,11 +838,7 @@ static int produce(struct producing *p)
     p->topic =
         client_reach_topic(p->cli, p->rk, cli_argument(p->cli, 0), &status);
     if (p->topic != NULL) {
-        const struct wire_str name = wire_str_of(cli_argument(p->cli, 0));
-        p->zero.routes =
-            (struct routes){.cli = p->cli, .topics = &name, .n_topics = 1};
         bool read = send_inputs(p);
-        zero_producer_free(&p->zero);
         status = finish(p);
         progress_end(&p->progress);
         if (!read) {
@@ -794,10 +852,25 @@ static int produce(struct producing *p)
     return status;
 }
 
+static int produce_conditionally(struct producing *p)
+{
+    (void)compression(p->cli, &p->direct.codec);
+    client_check_properties(p->cli);
+    bool read = send_inputs(p);
+    progress_end(&p->progress);
+    if (!read || p->failed > 0 || interrupt_came()) {
+        return cli_fail(p->cli, EXIT_FAILED, "Nothing was written.");
+    }
+    return produce_if_send(&p->condition, &p->direct);
+}
+
 int produce_run(struct cli *cli)
 {
+    const struct wire_str name = wire_str_of(cli_argument(cli, 0));
     struct producing p = {
         .cli = cli,
+        .direct.routes = {.cli = cli, .topics = &name, .n_topics = 1},
+        .condition = produce_if_read(cli),
         .partition = (int32_t)cli_number(cli, "partition",
                                          RD_KAFKA_PARTITION_UA, 0, INT32_MAX),
         .form = {.null = cli_has(cli, "null"),
@@ -815,8 +888,11 @@ int produce_run(struct cli *cli)
         p.schemas = record_schemas_for_produce(cli, &status);
     }
     if (status == EXIT_DONE) {
-        status = produce(&p);
+        status = p.condition.option != NULL ? produce_conditionally(&p)
+                                            : produce(&p);
     }
+    direct_producer_free(&p.direct);
+    arena_free(&p.condition.arena);
     record_schemas_close(p.schemas);
     close_inputs(&p);
     if (p.headers != NULL) {

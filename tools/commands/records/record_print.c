@@ -90,15 +90,21 @@ static void print_json(FILE *to, struct record_schemas *schemas,
 {
     putc('{', to);
     print_value(
-        to, json_pack("{s:s, s:i, s:I, s:I}", "topic", m->topic, "partition",
-                      (int)m->partition, "offset", (json_int_t)m->offset,
-                      "timestamp", (json_int_t)m->timestamp));
+        to,
+        json_pack("{s:s, s:i, s:o, s:o}", "topic", m->topic, "partition",
+                  (int)m->partition, "offset",
+                  m->offset < 0 ? json_null() : json_integer(m->offset),
+                  "timestamp",
+                  m->offset < 0 ? json_null() : json_integer(m->timestamp)));
     print_json_side(to, schemas, m, SIDE_KEY);
     print_json_side(to, schemas, m, SIDE_VALUE);
     putc(',', to);
     print_value(to, json_pack("{s:o}", "headers", headers_json(m)));
     if (m->delivery_count > 0) {
         fprintf(to, ",\"delivery_count\":%d", m->delivery_count);
+    }
+    if (m->has_position) {
+        fprintf(to, ",\"position\":%" PRId64, m->position);
     }
     fputs("}\n", to);
 }
@@ -181,6 +187,9 @@ static void print_specifier(FILE *to, struct record_schemas *schemas,
         case 'o':
             fprintf(to, "%" PRId64, m->offset);
             return;
+        case 'P':
+            fprintf(to, "%" PRId64, m->position);
+            return;
         case 'T':
             fprintf(to, "%" PRId64, m->timestamp);
             return;
@@ -200,7 +209,7 @@ static void print_specifier(FILE *to, struct record_schemas *schemas,
     }
 }
 
-void record_print_fields(FILE *to, const struct record_style *style,
+static void print_fields(FILE *to, const struct record_style *style,
                          const struct printed_record *m)
 {
     if (style->format == NULL) {
@@ -238,14 +247,53 @@ void record_print(FILE *to, const struct record_style *style,
          * needed. */
         (void)rd_kafka_message_headers(m, &r.headers);
     }
-    record_print_fields(to, style, &r);
+    print_fields(to, style, &r);
+}
+
+static rd_kafka_headers_t *copy_headers(const struct batch_record *r)
+{
+    rd_kafka_headers_t *headers = rd_kafka_headers_new((size_t)r->n_headers);
+    struct record_header h;
+    for (const uint8_t *at = r->headers; batch_record_header(r, &at, &h);) {
+        rd_kafka_header_add(headers, (const char *)h.key, h.key_size,
+                            h.value_size < 0 ? NULL : h.value,
+                            h.value_size < 0 ? 0 : h.value_size);
+    }
+    return headers;
+}
+
+void record_print_fetched(FILE *to, const struct record_style *style,
+                          struct printed_record m, const struct batch_record *r)
+{
+    m.timestamp = r->timestamp;
+    m.key = r->key;
+    m.key_len = r->key_size < 0 ? 0 : (size_t)r->key_size;
+    m.payload = r->value;
+    m.len = r->value_size < 0 ? 0 : (size_t)r->value_size;
+    m.headers = r->n_headers > 0 ? copy_headers(r) : NULL;
+    print_fields(to, style, &m);
+    if (m.headers != NULL) {
+        rd_kafka_headers_destroy(m.headers);
+    }
+}
+
+bool record_style_has_position(const struct record_style *style)
+{
+    const char *f = style->format;
+    while (f != NULL && (f = strchr(f, '%')) != NULL && f[1] != 'P') {
+        f += 2;
+    }
+    return style->format == NULL || f != NULL;
 }
 
 void record_print_check(const struct cli *cli, const char *format)
 {
     for (const char *f = format; *f != '\0'; f++) {
+        if (*f == '%' && f[1] == 'P' && !cli_has(cli, "latest")) {
+            cli_usage(cli, "--format %s: %%P requires --latest.", format);
+        }
         if (*f == '%' &&
-            (f[1] == '\0' || strchr("kvstpoThKSV%", f[1]) == NULL)) {
+            (f[1] == '\0' || strchr("kvstpoPThKSV%", f[1]) == NULL)) {
             if (f[1] == '\0') {
                 cli_usage(cli,
                           "--format %s: the format ends with a single %%. "

@@ -4,6 +4,7 @@
 
 #include <librdkafka/rdkafka.h>
 
+#include "partition/record/batch.h"
 #include "tools/cli/cli.h"
 
 /* Exits with EXIT_USAGE if the format is invalid. */
@@ -13,6 +14,8 @@ struct record_style {
     const char *format;             /* NULL: JSON */
     struct record_schemas *schemas; /* NULL: nothing is decoded */
 };
+/* Whether the style shows the position of `consume --latest`. */
+bool record_style_has_position(const struct record_style *style);
 void record_print(FILE *to, const struct record_style *style,
                   const rd_kafka_message_t *m);
 
@@ -20,13 +23,17 @@ void record_print(FILE *to, const struct record_style *style,
 struct printed_record {
     const char *topic;
     int32_t partition;
-    int delivery_count; /* 0 outside a share group */
-    int64_t offset, timestamp;
+    int delivery_count;        /* 0 outside a share group */
+    int64_t offset, timestamp; /* offset -1: a key without a value */
+    bool has_position;
+    int64_t position;
     const void *key, *payload; /* NULL for a null key or value */
     size_t key_len, len;
     rd_kafka_headers_t *headers; /* NULL: none */
 };
-void record_print_fields(FILE *to, const struct record_style *style,
-                         const struct printed_record *m);
+/* Prints `m` with the timestamp, key, value and headers of `r`. */
+void record_print_fetched(FILE *to, const struct record_style *style,
+                          struct printed_record m,
+                          const struct batch_record *r);
 
 #endif

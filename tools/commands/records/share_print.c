@@ -15,18 +15,6 @@ struct cursor {
     int range;
 };
 
-static rd_kafka_headers_t *copy_headers(const struct batch_record *r)
-{
-    rd_kafka_headers_t *headers = rd_kafka_headers_new((size_t)r->n_headers);
-    struct record_header h;
-    for (const uint8_t *at = r->headers; batch_record_header(r, &at, &h);) {
-        rd_kafka_header_add(headers, (const char *)h.key, h.key_size,
-                            h.value_size < 0 ? NULL : h.value,
-                            h.value_size < 0 ? 0 : h.value_size);
-    }
-    return headers;
-}
-
 static void print_if_acquired(struct cursor *c, int64_t offset,
                               const struct batch_record *r)
 {
@@ -41,17 +29,8 @@ static void print_if_acquired(struct cursor *c, int64_t offset,
         .topic = c->topic,
         .partition = c->in->partition_index,
         .delivery_count = c->in->acquired_records[c->range].delivery_count,
-        .offset = offset,
-        .timestamp = r->timestamp,
-        .key = r->key,
-        .key_len = r->key_size < 0 ? 0 : (size_t)r->key_size,
-        .payload = r->value,
-        .len = r->value_size < 0 ? 0 : (size_t)r->value_size,
-        .headers = r->n_headers > 0 ? copy_headers(r) : NULL};
-    record_print_fields(stdout, c->printer->style, &record);
-    if (record.headers != NULL) {
-        rd_kafka_headers_destroy(record.headers);
-    }
+        .offset = offset};
+    record_print_fetched(stdout, c->printer->style, record, r);
     int64_t index = offset - c->acks[c->range].first_offset;
     c->acks[c->range].acknowledge_types[index] = c->printer->ack_type;
     c->printer->n_printed++;

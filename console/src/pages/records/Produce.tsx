@@ -46,6 +46,8 @@ const headerOf = (pair: Pair): Header => ({
   value: draftOf(bytesOf(pair, "value")),
 });
 const isIdHeader = (header: Header, side: Side) => header.key.text === `__${side}_schema_id`;
+/** A condition belongs to the original write, and would fail now. */
+const isCondition = (header: Header) => /^flotilla-if-(end|unchanged)$/.test(header.key.text);
 const retyped = (draft: Draft, text: string): Draft => ({
   format: draft.format === "Null" ? "Text" : draft.format,
   text,
@@ -152,7 +154,9 @@ export function Produce({ topic: source, original }: { topic: string; original?:
   const [topic, setTopic] = useState(source);
   const [chosenPartition, setPartition] = useState<string | undefined>(undefined);
   const [edits, setEdits] = useState<Record<Side, Edit>>({ key: {}, value: {} });
-  const [headers, setHeaders] = useState(() => original?.record.headers.map(headerOf) ?? []);
+  const [headers, setHeaders] = useState(
+    () => original?.record.headers.map(headerOf).filter((header) => !isCondition(header)) ?? [],
+  );
   const [keepTime, setKeepTime] = useState(false);
   const [rawTopic, allowRaw] = useState("");
   const [abort] = useState(new AbortController());
