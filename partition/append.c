@@ -73,7 +73,9 @@ bool produce_oldest_wait(struct partition *p, enum wait_cause *cause)
                                   : !list_empty(&q->wait_durable)
                                       ? &q->wait_durable
                                       : &q->wait_room;
-    if (list_empty(list)) {
+    /* A client causes a scan, so it must not make this broker look slow. */
+    if (list_empty(list) ||
+        (list == &q->wait_room && conditions_are_scanning(&p->conditions))) {
         return false;
     }
     *cause = cause_of(p, LINK_OF(struct partition_produce, link, list->next));
@@ -823,7 +825,9 @@ struct partition_waits partition_waits(const struct partition *p)
     int64_t durable = oldest_wait_ms(p, &p->produces.wait_durable);
     return (struct partition_waits){
         .commit_ms = commit > durable ? commit : durable,
-        .wal_space_ms = oldest_wait_ms(p, &p->produces.wait_room)};
+        .wal_space_ms = conditions_are_scanning(&p->conditions)
+                            ? -1
+                            : oldest_wait_ms(p, &p->produces.wait_room)};
 }
 
 /* ---- life cycle ---------------------------------------------------------- */

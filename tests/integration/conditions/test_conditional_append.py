@@ -185,6 +185,37 @@ def test_failover_and_restore(build, port, tmp_path):
         check_history(east, "dr.state")
 
 
+def test_many_partitions_share_the_memory(build, port):
+    """There is memory for the keys of ten partitions, so each write must read the log again."""
+    metrics = f"127.0.0.1:{port + 39}"
+    settings = "shards=1", "read.memory.bytes=1048576", f"admin.listener={metrics}"
+    with Site(build, 1, port, *settings) as site:
+        site.topic("wide", options="-p 100 -c append.conditions=required")
+        producer = site.client(Producer, enable_idempotence=True, partitioner="murmur2_random")
+        versions = dict.fromkeys((b"%d" % i for i in range(1000)), 0)
+        errors = []
+
+        def on_delivery(error, message):
+            errors.append(error and error.name())
+            versions[message.key()] = 0 if error else message.offset() + 1
+
+        def write_all():
+            errors.clear()
+            for key, version in versions.items():
+                producer.produce("wide", "", key, headers={UNCHANGED: str(version)},
+                                 on_delivery=on_delivery)  # fmt: skip
+            assert producer.flush(PATIENCE) == 0
+
+        for _ in range(3):
+            write_all()
+            assert set(errors) == {None}
+        used = re.search(r'flotilla_memory_bytes\{.*use="reads".*\} (\d+)', http_get(metrics, "/metrics"))
+        assert 0 < int(used[1]) <= 1048576 // 4
+        versions = {key: version - 1 for key, version in versions.items()}
+        write_all()
+        assert None not in errors and "INVALID_RECORD" in errors
+
+
 def test_partitions_are_not_added(build, port):
     with Site(build, 1, port) as site:
         site.topic("fixed", options="-p 2 -c append.conditions=optional")

@@ -355,6 +355,8 @@ TEST(test_conditions__deleted_during_a_scan)
     struct produced *d = one(0, UNCHANGED, 1);
     send(d);
     ck_assert(conditions_are_scanning(&w.p->conditions));
+    ck_assert_int_eq(partition_waits(w.p).wal_space_ms, -1);
+    ck_assert(!produce_oldest_wait(w.p, &(enum wait_cause){0}));
     sim_node_call(w.node, 0, call_delete, NULL);
     ck_assert_str_eq(outcome(d), "retriable");
     run();
