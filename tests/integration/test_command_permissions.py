@@ -249,7 +249,7 @@ SOURCE_TOPICS = [f"topic create m{i} -b {{source}}" for i in (1, 2, 3)]
 SOURCE_TOPICS += [f"produce m{i} -b {{source}}" for i in (1, 2, 3)]
 SOURCE_SCHEMA = "schema register t-value t.proto -b {source}"
 END_MIRRORS = [has_records("m3.diverged-1"), has_records("m3"), "link failover east --yes"]
-LOSE_DATA = ["topic delete t c dlq.t --now --yes", "group delete q --yes"]
+LOSE_DATA = ["topic delete t dlq.t --now --yes", "group delete q --yes"]
 TIER = ["topic alter t --config remote.storage.enable=true", find_generation]
 UNBALANCE = ["topic create uneven -p 8", "partition move uneven --to 1"]
 LOSE_MAJORITY = ["node drain 4 --data", "node undrain 4", "partition move t/0 --to 1,4"]
@@ -265,7 +265,7 @@ CASES = [
     Case("produce", "t"),
     Case("produce --if-end", "0 c", before=[CONDITIONAL], topic="c"),
     Case("consume --latest", "c -k absent --json", '"position":1', topic="c"),
-    Case("consume", "t -o beginning -n 1", "secret"),
+    Case("consume", "t -o beginning -n 1", "secret", ["topic delete c --now --yes"]),
     Case("consume --group", "g t -o beginning -n 1", "secret"),
     Case("consume --share", "--group q t -n 1 --ack reject", "secret", QUEUE, group="q"),
     Case("group redrive", "q --yes", before=[has_records("dlq.t")], group="q"),
