@@ -105,7 +105,7 @@ $(UNIT_BIN): $(B)/unit/%: $$(call unit_object,$$*) $(B)/libunit.a $(SIM_LIB_OBJ)
 	@echo "  LINK $@"
 	$(Q)$(CC) $(CFLAGS_ALL) -o $@ $^ $(SYSTEM_LIBS) $(TEST_LIBS)
 
-$(B)/sim_main: $(SIM_OBJ) $(WHOLE_OBJ) $(CHECKER_OBJ) $(B)/libflotilla.a \
+$(B)/sim_main: $(SIM_OBJ) $(WHOLE_OBJ) $(CHECKER_OBJ) $(REGISTER_OBJ) $(B)/libflotilla.a \
     $(RAFT_TEST_A)
 	@echo "  LINK $@"
 	$(Q)$(CC) $(CFLAGS_ALL) -o $@ $^ $(SYSTEM_LIBS)

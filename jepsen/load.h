@@ -41,6 +41,8 @@ struct load {
     const char *ends;      /* file of "KEY END" lines: last reading */
     bool ask;              /* only asks for the ends of the keys in `ends` */
     bool transactions; /* keys below KEY_STEADY are written in transactions */
+    const char
+        *registers; /* file: `threads` use registers, with this history */
     int64_t process_base;
     atomic_bool stop;
 };
@@ -92,6 +94,7 @@ bool wire_final(struct worker *w);
 bool wire_probe(struct worker *w);
 /* Prints "KEY END" of each key that `ends` has. */
 bool wire_ask(struct worker *w);
+bool register_run(struct worker *w);
 bool rdkafka_run(struct worker *w, bool subscribes);
 bool rdkafka_steady_produce(struct worker *w);
 bool rdkafka_steady_consume(struct worker *w, bool subscribes);

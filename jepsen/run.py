@@ -39,6 +39,7 @@ STILL_S = 0.5       # the machine had no time for us
 SETTLE_S = 5        # all is healed, clients go on
 ASK_S = 90          # until every partition answers again
 READ_S = 300        # until all is read, and a sixth of the run's time
+REGISTER_CLIENTS = 6
 PACES = {"normal": ((2.0, 8.0), (1.0, 4.0)), "fast": ((0.1, 0.8), (1.5, 3.0)),
          "calm": ((5.0, 15.0), (10.0, 15.0))}
 SUSPECT = re.compile(
@@ -59,8 +60,9 @@ def options():
     p.add_argument("--time", type=int, default=60, help="duration of the faults in seconds")
     p.add_argument("--nemesis", default="all",
                    help="comma-separated kinds of fault, or all, or none")
-    p.add_argument("--workload", default="plain", choices=("plain", "txn"),
-                   help="txn: clients produce in transactions")
+    p.add_argument("--workload", default="plain", choices=("plain", "txn", "register"),
+                   help="txn: clients produce in transactions; register: they use "
+                   "compare-and-set registers")
     p.add_argument("--gateway", action="store_true",
                    help="clients use a balancer that sends each connection to the gateway "
                    "listener of a random broker")
@@ -160,6 +162,7 @@ class Run:
         build = os.path.join(ROOT, o.build)
         self.worker = os.path.join(build, "jepsen-worker")
         self.check = os.path.join(build, "jepsen-check")
+        self.register_check = os.path.join(build, "jepsen-register-check")
         self.flotilla = os.path.abspath(o.binary) if o.binary else \
             os.path.join(build, "flotilla")
         self.nosync = os.path.join(build, "jepsen-nosync.so")
@@ -172,6 +175,7 @@ class Run:
         os.chmod(self.dir, 0o755)  # a user or a CI job reads what root has written
         self.parts = os.path.join(self.dir, "parts")
         os.makedirs(self.parts)
+        self.registers = os.path.join(self.dir, "registers")
         self.rng = random.Random(o.seed)
         self.not_run = []
         self.cluster = self.network = self.schedule = self.access = None
@@ -286,8 +290,12 @@ class Run:
                                       o.rate], 1000),
                         Client(self, ["--probe", o.partitions],
                                causes.PROBE)]
-        self.clients += [Client(self, ["--rdkafka", 1 + i % 2], 2000 + 1000 * i)
-                         for i in range(o.clients)]
+        if o.workload == "register":
+            self.clients.append(Client(self, ["--wire", REGISTER_CLIENTS,
+                                              "--registers", self.registers], 2000))
+        else:
+            self.clients += [Client(self, ["--rdkafka", 1 + i % 2], 2000 + 1000 * i)
+                             for i in range(o.clients)]
         watches = [threading.Thread(target=f, daemon=True)
                    for f in (self.watch_clients, self.watch_machine)]
         if o.tier:
@@ -447,6 +455,16 @@ class Run:
                 self.cluster.problem("%s: %s" % (
                     os.path.relpath(path, self.dir), line))
 
+    def check_registers(self):
+        """The checker's report."""
+        if self.o.workload != "register":
+            return ""
+        done = subprocess.run([self.register_check, "-min", str(2 * self.o.time), self.registers],
+                              capture_output=True, text=True)
+        if done.returncode != 0:
+            self.cluster.problem(f"the register checker failed: {done.stderr.strip()}")
+        return done.stdout
+
     def judge(self):
         """True when the run was good."""
         c = self.cluster
@@ -473,7 +491,7 @@ class Run:
         if missing:
             text += "not injected  %s (increase TIME to include them)\n" % \
                 ", ".join(missing)
-        text += done.stdout
+        text += done.stdout + self.check_registers()
         if not self.o.control:
             text += causes.told(history, windows)
         text += "after the last fault all partitions responded within %.1f s\n" \

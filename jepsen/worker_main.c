@@ -4,6 +4,7 @@
  *     [--wire THREADS] [--rdkafka 1: assigns, 2: subscribes]
  *     [--steady PARTITIONS --rate N] [--steady-keys PARTITIONS: only read]
  *     [--probe PARTITIONS: a thread for each of `steady`, nothing else]
+ *     [--registers HISTORY: the wire threads use compare-and-set registers]
  *     [--retire SECONDS] [--crash SECONDS] [--process BASE] [--transactions]
  *   jepsen-worker ... --ends FILE    reads all keys to their ends, once by
  *                                    each client; lines "KEY END"
@@ -35,6 +36,7 @@ enum kind {
     KIND_RDKAFKA_FINAL,
     KIND_ASK,
     KIND_PROBE,
+    KIND_REGISTER,
 };
 
 struct thread {
@@ -85,6 +87,9 @@ static void *thread_run(void *arg)
         case KIND_ASK:
             t->ok = wire_ask(w);
             break;
+        case KIND_REGISTER:
+            t->ok = register_run(w);
+            break;
         case KIND_PROBE:
             t->ok = wire_probe(w);
             break;
@@ -117,7 +122,7 @@ static void options(int argc, char **argv, int *wire, int *rdkafka, int *probe)
         {"process", 1, NULL, 'p'},   {"ends", 1, NULL, 'n'},
         {"ask", 1, NULL, 'k'},       {"steady-keys", 1, NULL, 'Y'},
         {"probe", 1, NULL, 'P'},     {"transactions", 0, NULL, 'x'},
-        {NULL, 0, NULL, 0},
+        {"registers", 1, NULL, 'g'}, {NULL, 0, NULL, 0},
     };
     int o;
 
@@ -152,6 +157,8 @@ static void options(int argc, char **argv, int *wire, int *rdkafka, int *probe)
             load.process_base = n;
         else if (o == 'n')
             load.ends = optarg;
+        else if (o == 'g')
+            load.registers = optarg;
         else if (o == 'x')
             load.transactions = true;
         else if (o == 'k')
@@ -181,7 +188,7 @@ int main(int argc, char **argv)
     for (int i = 0; i < probe; i++)
         thread_add(KIND_PROBE, 1);
     for (int i = 0; load.ends == NULL && i < wire; i++)
-        thread_add(KIND_WIRE, 1);
+        thread_add(load.registers != NULL ? KIND_REGISTER : KIND_WIRE, 1);
     if (load.ends == NULL && rdkafka > 0)
         thread_add(rdkafka == 1 ? KIND_ASSIGN : KIND_SUBSCRIBE, 1);
     if (load.ask) {

@@ -8,9 +8,17 @@ $(B)/jepsen-check: $(B)/jepsen/check_main.o $(CHECKER_OBJ) \
 	@echo "  LINK $@"
 	$(Q)$(CC) $(CFLAGS_ALL) -o $@ $^ $(LIBS)
 
+# The simulator uses the register client and its checker too.
+REGISTER_OBJ := $(B)/jepsen/register/client.o
+REGISTER_CHECK := $(B)/jepsen-register-check
+$(REGISTER_CHECK): $(wildcard jepsen/register/check/*)
+	@./make/deps.sh $(call unless_installed,go,golang-go)
+	@echo "  GO   $@"
+	$(Q)cd jepsen/register/check && go test -vet=off . && go build -buildvcs=false -o $(abspath $@)
+
 WORKER_OBJ := $(patsubst %,$(B)/jepsen/%.o,worker_main worker_wire \
-  worker_rdkafka wire_client wire_txn reading batches load history)
-$(B)/jepsen-worker: $(WORKER_OBJ) $(B)/libflotilla.a
+  worker_rdkafka worker_register wire_client wire_txn reading batches load history)
+$(B)/jepsen-worker: $(WORKER_OBJ) $(REGISTER_OBJ) $(B)/libflotilla.a
 	@echo "  LINK $@"
 	$(Q)$(CC) $(CFLAGS_ALL) -o $@ $^ $(LIBS)
 
@@ -27,7 +35,8 @@ WORKLOAD ?= plain
 JEPSEN_ARGS = --build $(B) $(if $(SEED),--seed $(SEED)) --nodes $(NODES) $(ARGS)
 jepsen-build: deps
 	@./make/deps.sh $(PACKAGES_JEPSEN)
-	@$(MAKE) --no-print-directory all $(JEPSEN_PROGRAMS)
+	@$(MAKE) --no-print-directory all $(JEPSEN_PROGRAMS) \
+	  $(if $(filter register,$(WORKLOAD)),$(REGISTER_CHECK))
 jepsen: jepsen-build
 	@python3 jepsen/run.py --time $(TIME) --nemesis $(NEMESIS) --pace $(PACE) \
 	  --rate $(RATE) --workload $(WORKLOAD) $(JEPSEN_ARGS)

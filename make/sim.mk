@@ -9,7 +9,7 @@ SIM_MODE = $(filter raft members,$(MODE))
 $(B)/tests/sim/sim_image.o: private CFLAGS_ALL += -fno-builtin
 .PHONY: sim sim-seeds
 sim: MODE := whole
-sim: $(B)/sim_main
+sim: $(B)/sim_main $(if $(filter registers,$(CUT)),$(REGISTER_CHECK))
 	@$(B)/sim_main $(SIM_MODE) $(SEED) $(CUT)
 sim-seeds: $(B)/sim_main
 	@$(B)/sim_main $(SIM_MODE) $(SEED) $(N)
@@ -52,6 +52,11 @@ sim-links: $(B)/sim_main
 	@$(B)/sim_main links 711 1 >/dev/null # an isolated leader misses the failover
 	@$(B)/sim_main links 408 1 >/dev/null # an open transaction has lost its records
 	@$(B)/sim_main links $(SEED) $(N)
+# sim-registers: N brief seeds in which compare-and-set registers must be linearizable.
+.PHONY: sim-registers
+sim-registers: $(B)/sim_main $(REGISTER_CHECK)
+	@tests/sim/seeds.py $(B)/sim_main $(SEED) $(N) brief registers faults=$$(($(N) * 20)) \
+	  swaps=$$(($(N) * 400)) conflicts=$$(($(N) * 400)) retried=$$(($(N) * 20)) unchecked=1
 # sim-registry: N seeds of the schema registry under faults.
 .PHONY: sim-registry
 sim-registry: $(B)/sim_main

@@ -54,7 +54,8 @@ $(UNIT_SRC:%.c=$(B)/%.o): private OPT := $(OPT:-O2=-O1)
 # Parts run side by side, so everything that they share is built before.
 check-programs: $(B)/venv/.requirements all $(B)/sim_main $(UNIT_QUICK)
 test-programs: check-programs $(JEPSEN_PROGRAMS)
-all-programs: test-programs $(UNIT_SLOW) console-tools $(B)/store-shell $(B)/schema-shell
+all-programs: test-programs $(UNIT_SLOW) console-tools $(B)/store-shell $(B)/schema-shell \
+  $(REGISTER_CHECK)
 test-packages:
 	@[ "$$(id -u)" != 0 ] || ./make/deps.sh $(PACKAGES_JEPSEN)
 all-packages: deps-foreign

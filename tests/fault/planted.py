@@ -18,6 +18,8 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(
     os.path.abspath(__file__))))
 COPY = os.path.join(ROOT, "build-mutants", "planted")
 SEED_SECONDS = 120  # of CPU time, so that a busy machine does not hide a detection
+FORMS = {"whole": [], "brief": ["brief"],
+         **{mode: ["brief", mode] for mode in ("queues", "corrupt", "tier", "registers")}}
 
 
 def violation(text):
@@ -28,10 +30,9 @@ def violation(text):
 def seed_run(mode, seed, count=1):
     """The violation; None: there is none."""
     command = [os.path.join(COPY, "build", "sim_main")]
-    command += [mode] if mode not in ("whole", "brief", "queues", "corrupt", "tier") else []
+    command += [mode] if mode not in FORMS else []
     command += [str(seed)] + ([str(count)] if count > 1 else [])
-    command += {"brief": ["brief"], "queues": ["brief", "queues"],
-                "corrupt": ["brief", "corrupt"], "tier": ["brief", "tier"]}.get(mode, [])
+    command += FORMS.get(mode, [])
     seconds = SEED_SECONDS * (5 if count > 1 else 1)
     run = subprocess.run(
         command, capture_output=True, errors="replace",
@@ -94,6 +95,8 @@ def main():
     only = sys.argv[1] if len(sys.argv) > 1 else ""
     defects = [d for d in defects_read(os.path.join(
         ROOT, "tests", "fault", "planted.txt")) if only in d.name]
+    if any("registers:" in d.fields["checks"] for d in defects):
+        subprocess.run(["make", "-s", "build/jepsen-register-check"], cwd=COPY, check=True)
     killed = sum(map(defect_try, defects))
     print(f"{killed} passed, {len(defects) - killed} failed")
     return killed != len(defects) or not defects

@@ -4,6 +4,7 @@
  *       of whole brokers (tests/sim/whole), cut down in what they do:
  *       chaos=SECONDS clients=NUMBER groups=0 admins=0 moves=0 keys=0
  *       transactions=0 without=FAULT,... brief gateway queues corrupt tier
+ *       registers
  *   sim_main links SEED [COUNT]
  *       of two linked clusters (tests/sim/links)
  *   sim_main year SEED [SCALE]
@@ -251,6 +252,9 @@ static void cut_down(struct whole_options *o, int argc, char **argv)
             o->queues = true;
         else if (strcmp(argv[i], "tier") == 0)
             o->tier = true;
+        else if (strcmp(argv[i], "registers") == 0)
+            o->registers = o->no_groups = o->no_admins = o->no_keys =
+                o->no_transactions = true;
         else if (strcmp(argv[i], "corrupt") == 0)
             o->corrupt = o->no_moves = true;
         else if (strcmp(argv[i], "groups=0") == 0)

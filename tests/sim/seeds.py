@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""seeds.py PROGRAM FIRST COUNT [brief] [gateway] [queues] [corrupt] [tier] [no-regressions] [AIM=NUMBER ...]:
-runs seeds of whole brokers, one for each core at a time, and prints the totals. Those that once
+"""seeds.py PROGRAM FIRST COUNT [brief] [gateway] [queues] [corrupt] [tier] [registers]
+[no-regressions] [AIM=NUMBER ...]: runs seeds of whole brokers, one for each core at a time, and prints the totals. Those that once
 failed (seeds.txt) come first, unless no-regressions leaves them out.
 Every twentieth runs a second time and must have the same event hash. A seed
 that fails is shrunk (fewer kinds of faults, one client of a kind, no longer
@@ -26,7 +26,8 @@ NAMES = ("events", "hours", "acknowledged", "read", "faults", "restarts",
          "elections", "requests", "commits", "rebalances", "admin",
          "moves", "drained", "wiped", "transactions", "rotten", "compacted", "passes",
          "joined", "removed", "forced", "restored", "cloned", "deliveries", "dead",
-         "objects", "pages", "remote", "deleted", "copies", "erased")
+         "objects", "pages", "remote", "deleted", "copies", "erased",
+         "swaps", "retried", "conflicts", "unknown", "unchecked")
 
 
 def listed(form):
@@ -159,7 +160,7 @@ class Runs:
 def main():
     program, first, count = sys.argv[1], int(sys.argv[2]), int(sys.argv[3])
     aims = dict(a.split("=") for a in sys.argv[4:] if "=" in a)
-    form = [word for word in ("brief", "gateway", "queues", "corrupt", "tier")
+    form = [word for word in ("brief", "gateway", "queues", "corrupt", "tier", "registers")
             if word in sys.argv[4:]]
     seeds = [] if "no-regressions" in sys.argv[4:] else listed(form)
     seeds += [s for s in range(first, first + count) if s not in seeds]
@@ -177,6 +178,10 @@ def main():
         print(f"{sums['objects']:.0f} objects in {sums['pages']:.0f} pages, "
               f"{sums['remote']:.0f} offsets only in the bucket, "
               f"{sums['deleted']:.0f} objects deleted, {sums['copies']:.0f} copies detected")
+    if "registers" in form:
+        print(f"{sums['swaps']:.0f} swaps, {sums['retried']:.0f} of them retried, "
+              f"{sums['conflicts']:.0f} conflicts, {sums['unknown']:.0f} unknown outcomes, "
+              f"{sums['unchecked']:.0f} conditions too old to check")
     print(f"{runs.seeds} seeds, {reached['days']:.2f} simulated days, "
           f"{sums['acknowledged']:.0f} records acknowledged and checked, "
           f"{sums['read']:.0f} read, {sums['faults']:.0f} faults, "

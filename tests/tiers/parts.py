@@ -141,6 +141,8 @@ PARTS = [
          "{make} sim-gateway N=16", "{make} sim-gateway N=200"),
     Part("sim-queues", TEST, COMPUTE, "one-minute seeds with a share group",
          "{make} sim-queues N=12", "{make} sim-queues N=150"),
+    Part("sim-registers", CI, COMPUTE, "one-minute seeds with linearizable registers",
+         "{make} sim-registers N=16", "{make} sim-registers N=400"),
     Part("sim-tier", CI, COMPUTE, "one-minute seeds with a faulty bucket and a copied cluster",
          "{make} sim-tier N=24", "{make} sim-tier N=400"),
     Part("sim-long", CI, COMPUTE, "long seeds of whole brokers",
@@ -191,6 +193,10 @@ PARTS = [
     Part("chaos-txn", CI, CLUSTER, "faults under a transactional workload",
          "{make} jepsen WORKLOAD=txn TIME=40 SEED=3 PACE=fast RATE=30"
          " NEMESIS=kill,pause,reset,rolling ARGS='--clients 2'", root=True),
+    Part("chaos-register", CI, CLUSTER, "compare-and-set registers are linearizable under faults",
+         "{make} jepsen WORKLOAD=register TIME=30 PACE=fast RATE=30"
+         " NEMESIS=kill,pause,partition,reset,power ARGS='--clients 1'",
+         f"{{make}} jepsen WORKLOAD=register TIME={CHAOS_SECONDS or 180} RATE=30", root=True),
     Part("chaos-control", CI, CLUSTER, "the checker detects the loss when fsync does nothing",
          "{make} jepsen-control", root=True),
     Part("sanitized-cluster", CI, CLUSTER, "real brokers and commands under ASan and UBSan",

@@ -668,6 +668,7 @@ struct world {
     struct txn_reader *txn_reader; /* NULL: none */
     struct queue *queue;           /* NULL: no share group */
     struct tier_world *tier;       /* NULL: no tiered storage */
+    struct registers *registers;   /* NULL: no conditional append */
     struct keys *keys;
     struct key_reader *key_readers[KEY_READERS_MAX];
     int n_key_readers;

@@ -7,6 +7,7 @@
 #include "schema/alter_partition_reassignments.h"
 #include "tests/sim/whole/background/background.h"
 #include "tests/sim/whole/impl.h"
+#include "tests/sim/whole/registers/registers.h"
 
 #define MOVE_MS 5000
 
@@ -86,6 +87,10 @@ static void draw_partition(struct mover *m)
 {
     const struct plan *p = &m->client.world->plan;
     struct prng *rng = &m->client.prng;
+    if (m->client.world->registers != NULL && prng_chance(rng, 3, 4)) {
+        registers_draw_partition(rng, m->topic, &m->partition);
+        return;
+    }
     if (p->erases && prng_chance(rng, 1, 2)) {
         eraser_draw_partition(rng, m->topic, &m->partition);
         return;

@@ -12,11 +12,12 @@
 struct whole_options {
     uint64_t seed;
     bool verbose;
-    bool brief;   /* one minute of faults and changes, without calm */
-    bool gateway; /* most clients use a gateway listener */
-    bool queues;  /* a share group consumes the topics too */
-    bool corrupt; /* files are corrupted at crashes (corruption.c) */
-    bool tier;    /* topics are tiered to a faulty bucket (tier/) */
+    bool brief;     /* one minute of faults and changes, without calm */
+    bool gateway;   /* most clients use a gateway listener */
+    bool queues;    /* a share group consumes the topics too */
+    bool corrupt;   /* files are corrupted at crashes (corruption.c) */
+    bool tier;      /* topics are tiered to a faulty bucket (tier/) */
+    bool registers; /* clients use conditional append (registers/) */
     /* Shrinking: what a seed decided is cut down further. -1 / 0: as decided */
     int clients_max; /* of each kind */
     bool no_groups, no_admins, no_keys;

@@ -9,6 +9,7 @@
 #include "tests/sim/whole/background/background.h"
 #include "tests/sim/whole/impl.h"
 #include "tests/sim/whole/queue/queue.h"
+#include "tests/sim/whole/registers/registers.h"
 #include "tests/sim/whole/tier/tier.h"
 
 #define FORM_NS (60 * SIM_S)
@@ -21,7 +22,7 @@ int actors(const struct world *w)
     return w->n_producers + w->n_consumers + w->n_members + w->n_admins +
            w->n_key_readers + w->n_transactors + (w->txn_reader != NULL) +
            (w->mover != NULL) + (w->drainer != NULL) + (w->wiper != NULL) +
-           (w->eraser != NULL) + queue_actors(w);
+           (w->eraser != NULL) + queue_actors(w) + registers_actors(w);
 }
 
 struct sim_node *actor_node(const struct world *w, int n)
@@ -30,6 +31,10 @@ struct sim_node *actor_node(const struct world *w, int n)
         return queue_node(w, n);
     }
     n -= queue_actors(w);
+    if (n < registers_actors(w)) {
+        return registers_node(w, n);
+    }
+    n -= registers_actors(w);
     if (n < w->n_producers) {
         return producer_node(w->producers[n]);
     }
@@ -232,6 +237,7 @@ static bool all_done(void *arg)
         }
     }
     return transactions_done(w) && queue_done(w) && eraser_done(w) &&
+           registers_done(w) &&
            (w->drainer == NULL || drainer_done(w->drainer)) &&
            (w->wiper == NULL || wiper_done(w->wiper)) &&
            (w->mover == NULL || mover_done(w->mover, why, sizeof why)) &&
@@ -294,6 +300,9 @@ static void explain(struct world *w)
     if (w->drainer != NULL && !drainer_done(w->drainer)) {
         fprintf(stderr, "a broker is still drained\n");
     }
+    if (!registers_done(w)) {
+        fprintf(stderr, "a register client does not succeed\n");
+    }
     if (!eraser_done(w)) {
         fprintf(stderr, "the eraser has not deleted its topic\n");
     }
@@ -345,6 +354,14 @@ static void begin_queue(struct world *w)
     queue_add_workers(w);
 }
 
+static void begin_registers(struct world *w)
+{
+    registers_add(w);
+    if (!run_until(w, registers_ready, CREATE_NS)) {
+        sim_fail(w->sim, "the registers' topic was not created");
+    }
+}
+
 static bool founders_ready(void *arg)
 {
     const struct world *w = arg;
@@ -382,6 +399,7 @@ static void begin(struct world *w)
         sim_fail(w->sim, "the eraser's topics were not created");
     }
     begin_queue(w);
+    begin_registers(w);
     for (int i = 0; i < w->plan.n_idempotent + w->plan.n_plain; i++) {
         producer_add(
             w, i,
@@ -445,6 +463,7 @@ static void finish(struct world *w)
     keys_finish(w);
     transactions_finish(w);
     queue_finish(w);
+    registers_finish(w);
     history_check(w);
 }
 
@@ -488,6 +507,7 @@ static void world_free(struct world *w)
     client_offsets_free(w);
     deleted_values_free(w);
     queue_free(w);
+    registers_free(w);
     tier_world_free(w);
     keys_free(w);
     groups_free(w);
