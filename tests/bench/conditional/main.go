@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"log"
@@ -24,6 +25,8 @@ type write func(key string, version uint64) uint64
 var (
 	background = context.Background()
 	value      = make([]byte, 100)
+	// NATS can report this just after it has acknowledged the key's previous write.
+	stillInProgress = &jetstream.APIError{ErrorCode: 10164}
 )
 
 func must[T any](result T, err error) T {
@@ -60,8 +63,13 @@ func toNats(urls, name string) write {
 	leader := must(strconv.Atoi(must(stream, err).CachedInfo().Cluster.Leader[1:]))
 	js = connect(strings.Split(urls, ",")[leader])
 	return func(key string, version uint64) uint64 {
-		return must(js.Publish(background, name+"."+key, value,
-			jetstream.WithExpectLastSequencePerSubject(version))).Sequence
+		for {
+			ack, err := js.Publish(background, name+"."+key, value,
+				jetstream.WithExpectLastSequencePerSubject(version))
+			if !errors.Is(err, stillInProgress) {
+				return must(ack, err).Sequence
+			}
+		}
 	}
 }
 
