@@ -15,12 +15,14 @@ $(B)/gen/base/release.h: VERSION
 	@mkdir -p $(@D)
 	@echo '#define FLOTILLA_RELEASE "$(RELEASE)"' >$@
 
-$(GEN_DIR)/.stamp: net/schema/generate.py net/schema/declarations.py $(SCHEMA) | $(RAFT_A)
+# The stamp lists the schemas, so that a deleted one is noticed too.
+$(GEN_DIR)/.stamp: net/schema/generate.py net/schema/declarations.py $(SCHEMA) \
+    $(if $(filter-out $(SCHEMA),$(file <$(GEN_DIR)/.stamp)),FORCE) | $(RAFT_A)
 	@mkdir -p $(@D)
 	@echo python3 net/schema/generate.py
 	@python3 net/schema/generate.py $(GEN_DIR) $(SCHEMA)
 	@python3 net/schema/declarations.py $(GEN_DIR) $(SCHEMA)
-	@touch $@
+	@echo $(SCHEMA) >$@
 $(GEN_H) $(GEN_C): $(GEN_DIR)/.stamp
 	@:
 $(GEN_OBJ): $(GEN_DIR)/%.o: $(GEN_DIR)/%.c

@@ -14,9 +14,9 @@ from release import release
 from wire_client import WireClient
 
 PAGE = REPOSITORY / "docs/reference/permissions.md"
-# These use no cluster, or need what their input needs.
+# These use no cluster.
 WITHOUT_ROW = (
-    *("apply", "export", "backup list", "backup prune", "backup verify", "cluster force-recover"),
+    *("backup list", "backup prune", "backup verify", "cluster force-recover"),
     *("cluster fork", "chaos", "completion", "debug", "dev", "generate", "log", "man", "profile"),
     "server",
 )
@@ -285,6 +285,9 @@ CASES = [
     Case("config set", "message.max.bytes=2000000"),
     Case("quota set", "--user bob producer_byte_rate=1000000"),
     Case("quota get"),
+    Case("export", "", "3000000"),
+    Case("apply", "-f t.yaml --yes"),
+    Case("apply --check", "-f t.yaml"),
     Case("user create", "bob"),
     Case("user list"),
     Case("acl allow", "bob read topic:t"),
@@ -372,6 +375,7 @@ def test_every_command_has_a_row_and_a_case():
 
 def test_commands_need_exactly_their_documented_permissions(build, port, tmp_path):
     (tmp_path / "t.proto").write_text('syntax = "proto3";\nmessage T { string id = 1; }\n')
+    (tmp_path / "t.yaml").write_text("topics: [{name: t, config: {max.message.bytes: 4000000}}]\n")
     (tmp_path / "bucket").mkdir()
     with (
         Source(build, 1, port, SMALL, dev=False) as source,
