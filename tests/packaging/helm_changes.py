@@ -298,6 +298,11 @@ class Changes(HelmSuite):
         helm(*self.declare(config={"super.users": "Role:operators"}, roles=roles))
         expect(may_read("ann", "anything"), "the member is no super user")
 
+    def strict_default(self):
+        admin("config", "set", "min.insync.replicas=3")
+        warning = "acks=all writes fail while a broker restarts:"
+        helm_says(warning, *REUSE, "--set=podLabels.change=fourth")
+
     def steps(self):
         # The old revisions must stay in Helm's history.
         os.environ["HELM_MAX_HISTORY"] = "0"
@@ -322,4 +327,5 @@ class Changes(HelmSuite):
             *((name, self.served, step) for name, step in served),
             ("the consumer got each record once", self.each_record_once),
             ("a first install adds a member to a role of super users", self.super_role),
+            ("a default of min.insync.replicas=3 causes the warning too", self.strict_default),
         )
