@@ -30,7 +30,7 @@ LOGIN = (
 # A denied attempt keeps what the missing operation includes, so only that operation is tested.
 INCLUDED = dict.fromkeys(["read", "write", "delete", "alter"], "describe")
 INCLUDED["alter-configs"] = "describe-configs"
-DENIAL = "permission|[Aa]uthoriz|AUTHORIZATION|acl allow|requires `describe"
+DENIAL = "permission|[Aa]uthoriz|AUTHORIZATION|acl allow|requires `describe|[Tt]his user needs"
 SMALL = [
     *("shards=1", "default.replication.factor=1", "group.initial.rebalance.delay.ms=0"),
     *("offsets.topic.num.partitions=1", "offsets.topic.replication.factor=1"),
