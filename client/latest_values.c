@@ -47,6 +47,11 @@ void latest_values_add(struct latest_values *v, int32_t partition,
                        int64_t offset, const struct batch_record *record)
 {
     struct latest_key key = {{record->key, record->key_size}, partition};
+    if (record->key_size >= 0) {
+        bool is_binary = record->key_size > 0 && record->key[0] == 0;
+        v->saw_binary_key |= is_binary;
+        v->saw_other_key |= !is_binary;
+    }
     if (record->key_size < 0 || key_order(&key, &v->from) < 0 ||
         (v->cut != NULL && key_order(&key, &v->cut->key) >= 0) ||
         (v->only.n >= 0 &&
@@ -97,6 +102,11 @@ void latest_values_trim(struct latest_values *v)
         }
     }
     v->trimmed_bytes = MIN(v->bytes, v->budget);
+}
+
+bool latest_values_saw_only_binary_keys(const struct latest_values *v)
+{
+    return v->saw_binary_key && !v->saw_other_key;
 }
 
 void latest_values_free(struct latest_values *v)

@@ -39,6 +39,7 @@ struct latest_values {
     struct latest_value *cut; /* has the next pass's `from`; NULL: all fit */
     /* private */
     size_t capacity, trimmed_bytes;
+    bool saw_binary_key, saw_other_key;
 };
 
 /* Add each partition's records in offset order. Those without a key are
@@ -48,6 +49,9 @@ void latest_values_add(struct latest_values *v, int32_t partition,
 bool latest_values_need_trim(const struct latest_values *v);
 /* Call when it is due, and at the end of the pass. */
 void latest_values_trim(struct latest_values *v);
+/* After the pass: whether every key began with a zero byte, as keys with a
+ * schema do. A key that was given as text is then a mistake, and not absent. */
+bool latest_values_saw_only_binary_keys(const struct latest_values *v);
 void latest_values_free(struct latest_values *v);
 
 /* A pass over one partition. It is complete when `position` reaches `end`. */

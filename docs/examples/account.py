@@ -35,6 +35,7 @@ class Account:
             "group.id": "unused",
             "enable.auto.commit": False,
             "auto.offset.reset": "error",
+            "enable.partition.eof": True,
             "fetch.wait.max.ms": 20,  # the request for the end offset waits behind a fetch
         })
         partitions = self.consumer.list_topics(TOPIC).topics[TOPIC].partitions
@@ -54,6 +55,9 @@ class Account:
         end = self.end_offset()
         while self.position < end:
             record = self.consumer.poll()
+            if record.error() and record.error().code() == KafkaError._PARTITION_EOF:
+                self.position = record.offset()  # passes the marker of an aborted transaction
+                continue
             if record.error():
                 raise KafkaException(record.error())
             if record.key() == self.key:

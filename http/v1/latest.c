@@ -22,7 +22,7 @@ struct latest {
     size_t counted_bytes; /* in home->fetched_bytes */
     uint64_t moved_ms;
     int64_t limit;
-    int encoding, decodes;
+    int encoding, decodes, key_in_base64;
 };
 
 static void count_memory(struct latest *l)
@@ -213,7 +213,14 @@ static void on_page(struct rest_call *call)
     if (!advance(call, l)) {
         return;
     }
-    if (l->read.n_positions == 0) {
+    if (l->read.n_positions == 0 && l->values.only.n >= 0 &&
+        !l->key_in_base64 && latest_values_saw_only_binary_keys(&l->values)) {
+        rest_fail(
+            call, HTTP_BAD_REQUEST,
+            "The keys of topic %s are binary, such as keys with a schema. "
+            "Give the key's bytes with key_encoding=base64, or omit `key`.",
+            l->read.topic.p);
+    } else if (l->read.n_positions == 0) {
         rest_work(call, l->values.bytes, write_records, on_written);
     } else if (latest_values_need_trim(&l->values)) {
         rest_work(call, l->values.bytes, trim, read_page);
@@ -248,17 +255,18 @@ static void on_ends(struct rest_call *call)
 }
 
 /* ---- the query ----------------------------------------------------------- */
-static bool read_keys(struct rest_call *call, struct latest_values *v)
+static bool read_keys(struct rest_call *call, struct latest *l)
 {
+    struct latest_values *v = &l->values;
     struct wire_str key = rest_query(call, "key");
     struct wire_str cursor = rest_query(call, "cursor");
     size_t room = call->request.query.n, n = 0;
-    int in_base64 = 0;
-    if (!rest_query_choice(call, "key_encoding", "utf8|base64", &in_base64)) {
+    if (!rest_query_choice(call, "key_encoding", "utf8|base64",
+                           &l->key_in_base64)) {
         return false;
     }
     v->only = (struct wire_bytes){(const uint8_t *)key.p, key.n};
-    if (key.n >= 0 && in_base64) {
+    if (key.n >= 0 && l->key_in_base64) {
         uint8_t *bytes = arena_alloc(&call->arena, room);
         if (!base64_read(key.p, (size_t)key.n, bytes, room, &n)) {
             rest_fail(call, HTTP_BAD_REQUEST,
@@ -302,7 +310,7 @@ void v1_latest(struct rest_call *call)
         !rest_query_int(call, "limit", 1, LIMIT_REST_RECORDS, &l->limit) ||
         !rest_query_choice(call, "encoding", RECORD_ENCODINGS, &l->encoding) ||
         !rest_query_choice(call, "decode", "false|true", &l->decodes) ||
-        !read_keys(call, &l->values) || !rest_read_select(call, &l->read)) {
+        !read_keys(call, l) || !rest_read_select(call, &l->read)) {
         return;
     }
     for (int32_t i = 0; i < l->read.n_positions; i++) {

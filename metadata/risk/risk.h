@@ -49,7 +49,7 @@ enum risk_source {
 };
 /* Converts Kafka's config_source. A built-in default gives RISK_SOURCES. */
 enum risk_source risk_source_of(int config_source);
-#define RISK_KEYS 12
+#define RISK_KEYS 13
 
 /* The settings that can delete the data of a topic or group. Starts zeroed. */
 struct risk_settings {

@@ -18,7 +18,6 @@ static const char *const deleting_at_start[] = {
 };
 
 static const char *const keeping_topic_keys[] = {
-    "append.conditions",
     "compression.gzip.level",
     "compression.lz4.level",
     "compression.type",

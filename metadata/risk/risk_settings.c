@@ -12,6 +12,7 @@ enum key {
     TOMBSTONE_MS,
     COMPACTION_LAG_MS,
     TIERED,
+    CONDITIONS,
     DEAD_LETTER_TOPIC,
     DEAD_LETTER_COPY,
     DELIVERY_LIMIT,
@@ -186,6 +187,15 @@ static void check_tiered(const struct edit *e)
     }
 }
 
+static void check_conditions(const struct edit *e)
+{
+    if (strcmp(e->to, "off") == 0) {
+        report(e, RISK_RECORDS,
+               "Conditions will be ignored, so writers can overwrite changes "
+               "that they have not read");
+    }
+}
+
 static void check_dead_letter_topic(const struct edit *e)
 {
     if (e->to[0] == '\0') {
@@ -251,6 +261,7 @@ static const struct {
     [COMPACTION_LAG_MS] = {CONFIG_TOPIC, "min.compaction.lag.ms",
                            check_compaction_lag},
     [TIERED] = {CONFIG_TOPIC, "remote.storage.enable", check_tiered},
+    [CONDITIONS] = {CONFIG_TOPIC, "append.conditions", check_conditions},
     [DEAD_LETTER_TOPIC] = {CONFIG_GROUP, "errors.deadletterqueue.topic.name",
                            check_dead_letter_topic},
     [DEAD_LETTER_COPY] = {CONFIG_GROUP,

@@ -1,5 +1,6 @@
 #include "partition/record/condition.h"
 
+#include <ctype.h>
 #include <string.h>
 
 #include "base/json/in.h"
@@ -16,6 +17,19 @@ bool condition_is_header(const struct record_header *header)
 {
     return has_name(header, CONDITION_IF_END) ||
            has_name(header, CONDITION_IF_UNCHANGED);
+}
+
+/* Whether the name begins like a condition's, in any case and with any
+ * punctuation. */
+static bool resembles_condition(const struct record_header *header)
+{
+    const char *wanted = "flotillaif";
+    for (int32_t i = 0; i < header->key_size && *wanted != '\0'; i++) {
+        if (isalnum(header->key[i]) && tolower(header->key[i]) != *wanted++) {
+            return false;
+        }
+    }
+    return *wanted == '\0';
 }
 
 uint64_t condition_key(const uint64_t secret[2],
@@ -35,8 +49,12 @@ static const char *read_headers(const struct batch_record *record,
     const uint8_t *at = record->headers;
     struct record_header h;
     while (batch_record_header(record, &at, &h)) {
-        if (!condition_is_header(&h)) {
+        if (!resembles_condition(&h)) {
             continue;
+        }
+        if (!condition_is_header(&h)) {
+            return "The name of a condition header must be "
+                   "exactly " CONDITION_IF_END " or " CONDITION_IF_UNCHANGED;
         }
         if (condition_is_set(out)) {
             return "The record has more than one condition header";

@@ -1,5 +1,6 @@
 """Conditional append with foreign clients, and with links, restores, compaction and upgrades."""
 
+import contextlib
 import json
 import os
 import re
@@ -9,7 +10,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from confluent_kafka import Producer
+from confluent_kafka import KafkaException, Producer
 from harness import ROOT, Lines, comes_to, http_get
 from jvm import LARGE, java
 from link_clusters import PATIENCE, Link, Site
@@ -48,7 +49,7 @@ def record(key, offset, header=UNCHANGED, value="value"):
 
 
 def kill_leader(site, topic):
-    leader = next(p["leader"] for p in site.partitions(topic) if p["end"])
+    leader = max(site.partitions(topic), key=lambda partition: partition["end"])["leader"]
     site.end(leader)
     return leader
 
@@ -108,6 +109,16 @@ def test_the_account_is_never_overdrawn(site, start):
         return Lines(process.stdout)
 
     assert pay([("salary", 1000)]).next(PATIENCE).strip() == "salary booked"
+    # A transaction that is rejected still leaves its marker in each partition.
+    stray = site.client(Producer, transactional_id="stray")
+    stray.init_transactions(PATIENCE)
+    stray.begin_transaction()
+    for partition in range(3):
+        stray.produce("accounts", "", partition=partition)
+    with contextlib.suppress(KafkaException):
+        stray.flush(PATIENCE)
+    stray.abort_transaction(PATIENCE)
+    comes_to(lambda: sum(p["end"] for p in site.partitions("accounts")), lambda total: total == 4)
     # The last two writers send the same payments.
     writers = [pay((f"{name}{i}", -10) for i in range(50)) for name in "abcdd"]
     results = [writers[0].next(PATIENCE).split()]
@@ -216,13 +227,18 @@ def test_many_partitions_share_the_memory(build, port):
         assert None not in errors and "INVALID_RECORD" in errors
 
 
-def test_partitions_are_not_added(build, port):
+def test_partitions_are_not_added(build, port, tmp_path):
     with Site(build, 1, port) as site:
         site.topic("fixed", options="-p 2 -c append.conditions=optional")
         done = subprocess.run(site.command("topic add-partitions fixed --by 1"),
                               capture_output=True, text=True, check=False)  # fmt: skip
         assert done.returncode != 0 and "append.conditions=off" in done.stderr
-        site.run("config set --topic fixed append.conditions=off")
+        done = subprocess.run(site.command("config set --topic fixed append.conditions=off"),
+                              capture_output=True, text=True, check=True)  # fmt: skip
+        assert "Conditions will be ignored" in done.stderr
+        both = "topics: [{name: fixed, partitions: 3, config: {append.conditions: required}}]"
+        (tmp_path / "both.yaml").write_text(both)
+        site.refused(f"apply --yes -f {tmp_path}/both.yaml", 4, "separate runs")
         site.run("topic add-partitions fixed --by 1")
         assert len(site.partitions("fixed")) == 3
 

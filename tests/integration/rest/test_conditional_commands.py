@@ -80,6 +80,19 @@ def test_command_reads_and_writes_a_key(cluster, http):
     assert values(read_all(http, path)) == ["100", "90", None]
     run(cluster, "produce accounts -k alice -p 0", "elsewhere")
     assert "murmur2" in run(cluster, "consume accounts --latest -k alice").stderr
+    assert run(cluster, "consume accounts --latest -k alice -f %P", status=1).stdout == ""
+    assert run(cluster, "consume accounts --latest -k alice -f %P -p 0").stdout == "1"
+
+
+def test_text_does_not_name_a_binary_key(cluster, http):
+    """It would be shown as absent, with the position of another partition."""
+    conditional(http, "encoded", 3)
+    key = b64(b"\0\0\0\0\1\4u1")
+    run(cluster, f"produce encoded -k base64:{key} --if-unchanged 0", "v")
+    assert values(printed(cluster, f"encoded -k base64:{key}")) == ["v"]
+    assert values(printed(cluster, f"encoded -k base64:{b64(b'u1')}")) == [None]
+    assert "binary" in run(cluster, "consume encoded --latest -k u1 -f %P", status=1).stderr
+    assert "binary" in ok(http.get("/topics/encoded/latest?key=u1"), 400)["message"]
 
 
 def test_command_never_writes_unconditionally(cluster, http):

@@ -194,6 +194,25 @@ TEST(test_conditions__malformed_offset, 0, sizeof malformed / sizeof *malformed)
     ck_assert_int_eq(partition_end(w.p).v, 0);
 }
 
+static const struct {
+    const char *name;
+    bool is_rejected;
+} names[] = {{"Flotilla-If-End", true},   {"flotilla_if_end", true},
+             {" flotilla-if-end ", true}, {"flotilla-if-unchange", true},
+             {"flotilla-id", false},      {"flotilla-i", false},
+             {"if-end", false},           {"", false}};
+
+TEST(test_conditions__misspelled_name, 0, sizeof names / sizeof *names)
+{
+    const struct record_header h = header(names[_i].name, "7");
+    struct produced *d = batch();
+    batch_builder_add(&d->builder, 1000, keys[0], size_of(keys[0]), "", 0, &h,
+                      1);
+    send(sealed(d));
+    ck_assert_int_eq(d->req.error, names[_i].is_rejected ? KAFKA_INVALID_REQUEST
+                                                         : KAFKA_NONE);
+}
+
 TEST(test_conditions__misuse)
 {
     const struct record_header both[] = {header(UNCHANGED, "0"),

@@ -1,6 +1,7 @@
 #include "tools/commands/apply/diff.h"
 
 #include <stdlib.h>
+#include <strings.h>
 
 #include "auth/scram.h"
 #include "base/assert.h"
@@ -150,6 +151,12 @@ static void create_topic(struct diff *d, struct diff_step step)
     add_step(d, DIFF_CREATE_TOPIC, step);
 }
 
+static bool checks_conditions(const struct spec_item *topic)
+{
+    const char *mode = value_of(topic, "append.conditions");
+    return mode[0] != '\0' && strcasecmp(mode, "off") != 0;
+}
+
 static void compare_count(struct diff *d, enum diff_action action,
                           struct diff_step step, int from, int to)
 {
@@ -171,6 +178,12 @@ static void compare_count(struct diff *d, enum diff_action action,
             "The topic has %d partitions, and partitions cannot be removed. "
             "Correct the file, or create another topic.",
             from);
+    } else if (!replicas && (checks_conditions(step.current) ||
+                             checks_conditions(step.wanted))) {
+        step.error =
+            "Partitions can be added only while append.conditions is off, "
+            "both before and after this run. Change the setting and the "
+            "partitions in separate runs.";
     }
     add_step(d, action, step);
 }

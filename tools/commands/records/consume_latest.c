@@ -228,6 +228,37 @@ static void print_pass(struct latest *l)
     }
 }
 
+/* A write of the --key must not use the position of another partition. */
+static int check_key(const struct latest *l)
+{
+    const struct latest_values *v = &l->values;
+    if (v->only.n < 0) {
+        return EXIT_DONE;
+    }
+    if (latest_values_saw_only_binary_keys(v) &&
+        strncmp(cli_value(l->cli, "key", ""), "base64:", 7) != 0) {
+        return cli_fail(l->cli, EXIT_FAILED,
+                        "The keys of %s are binary, such as keys with a "
+                        "schema. Give the key's bytes as --key base64:..., or "
+                        "omit --key.",
+                        l->topic);
+    }
+    bool needs_one = l->style->format != NULL &&
+                     record_style_has_position(l->style) &&
+                     !cli_has(l->cli, "partition");
+    for (size_t i = 0; needs_one && i < v->n; i++) {
+        if (v->items[i]->key.partition != partition_of(l, v->only)) {
+            return cli_fail(l->cli, EXIT_FAILED,
+                            "The key has a record in partition %d, but its "
+                            "murmur2 partition is %d. Choose one for %%P with "
+                            "--partition.",
+                            (int)v->items[i]->key.partition,
+                            (int)partition_of(l, v->only));
+        }
+    }
+    return EXIT_DONE;
+}
+
 static void warn_of_misplaced_keys(const struct latest *l)
 {
     if (l->misplaced && (configs_key_is(l->cli, RESOURCE_TOPIC, l->topic,
@@ -265,6 +296,9 @@ static int read_passes(struct latest *l, struct offset_list *list,
         }
         if (status == EXIT_DONE) {
             latest_values_trim(&l->values);
+            status = check_key(l);
+        }
+        if (status == EXIT_DONE) {
             print_pass(l);
             status = cli_output_fails() ? EXIT_FAILED : EXIT_DONE;
         }

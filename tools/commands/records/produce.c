@@ -15,6 +15,7 @@
 #include "tools/client/client.h"
 #include "tools/cli/input.h"
 #include "tools/cli/interrupt.h"
+#include "tools/commands/records/key_filter.h"
 #include "tools/commands/records/line_record.h"
 #include "tools/commands/records/record_schemas.h"
 #include "tools/client/registry/registry_client.h"
@@ -77,7 +78,8 @@ const char produce_more[] =
     "the prefix with the schema id. A null value stays a tombstone.\n"
     "--if-end and --if-unchanged write exactly one record, to a topic with\n"
     "append.conditions, and exit with 6 if the condition fails. OFFSET is the\n"
-    "position that consume --latest prints. Keys are partitioned as by Java.\n"
+    "position that consume --latest prints. Keys are partitioned as by Java,\n"
+    "and --key base64:... is binary.\n"
     "Examples:\n"
     "  echo 'k1:hello' | flotilla produce greetings -K :\n"
     "  flotilla produce orders -l monday.tsv -l tuesday.tsv -K '\\t'\n"
@@ -101,7 +103,8 @@ struct producing {
     rd_kafka_topic_t *topic;
     rd_kafka_headers_t *headers; /* NULL: none */
     int32_t partition;
-    const char *key;   /* of records that have none; NULL: null */
+    const char *key; /* of records that have none; NULL: null */
+    size_t key_size;
     int64_t timestamp; /* 0: now */
     struct line_form form;
     struct direct_producer direct;
@@ -281,7 +284,7 @@ static bool complete_record(struct producing *p, struct line_record *r)
     check_subject(p, r);
     if (r->key == NULL && p->key != NULL) {
         r->key = p->key;
-        r->key_n = strlen(p->key);
+        r->key_n = p->key_size;
     }
     return encode_side(p, SIDE_KEY, &r->key, &r->key_n) &&
            encode_side(p, SIDE_VALUE, &r->value, &r->value_n);
@@ -617,8 +620,9 @@ static const char *invalid_record_detail(const struct producing *p)
     if (p->has_condition_header &&
         !topic_key_is(p, "append.conditions", "off")) {
         return "the broker rejected them as invalid, perhaps because the "
-               "condition in a header failed. Remove the header, or use "
-               "--if-end or --if-unchanged";
+               "condition in a header failed. Use --if-end or --if-unchanged. "
+               "To "
+               "copy a topic, set append.conditions after the copy";
     }
     if (topic_key_is(p, sides[0], "false") &&
         topic_key_is(p, sides[1], "false")) {
@@ -856,7 +860,12 @@ static int produce_conditionally(struct producing *p)
 {
     (void)compression(p->cli, &p->direct.codec);
     client_check_properties(p->cli);
+    /* The same key as for `consume --latest`, which may be in base64. */
+    struct key_filter key = key_filter_read(p->cli);
+    p->key = key.key;
+    p->key_size = key.size;
     bool read = send_inputs(p);
+    key_filter_free(&key);
     progress_end(&p->progress);
     if (!read || p->failed > 0 || interrupt_came()) {
         return cli_fail(p->cli, EXIT_FAILED, "Nothing was written.");
@@ -876,6 +885,7 @@ int produce_run(struct cli *cli)
         .form = {.null = cli_has(cli, "null"),
                  .key_optional = cli_has(cli, "key-optional")},
         .key = cli_value(cli, "key", NULL),
+        .key_size = strlen(cli_value(cli, "key", "")),
         .timestamp = where_time(cli, "timestamp", 0),
         .whole = cli_n_arguments(cli) > 1,
         .verbose = cli_has(cli, "verbose"),
