@@ -36,7 +36,9 @@ def site(build, port):
 @pytest.fixture
 def start(request):
     def start_program(*command):
-        process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
+        process = subprocess.Popen(
+            command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0
+        )
         request.addfinalizer(process.communicate)
         request.addfinalizer(process.kill)
         return process
@@ -54,7 +56,9 @@ def kill_leader(site, topic):
     return leader
 
 
-@pytest.mark.parametrize("client", ["librdkafka", "java", pytest.param("franz-go", marks=pytest.mark.slow)])
+@pytest.mark.parametrize(
+    "client", ["librdkafka", "java", pytest.param("franz-go", marks=pytest.mark.slow)]
+)
 def test_one_of_fifty_writers_wins(site, start, client):
     """The same producers race in every round, so each has had conflicts before it wins."""
     site.topic("race", options="-p 3 -c append.conditions=required")
@@ -174,7 +178,10 @@ def test_a_new_leader_checks_a_compacted_log(site):
 
 def test_failover_and_restore(build, port, tmp_path):
     metrics = f"127.0.0.1:{port + 39}"
-    with Site(build, 1, port) as east, Site(build, 1, port + 20, f"admin.listener={metrics}") as west:
+    with (
+        Site(build, 1, port) as east,
+        Site(build, 1, port + 20, f"admin.listener={metrics}") as west,
+    ):
         fill(east, "dr.state")
         east.topic("dr.grows", options="-p 1")
         link = Link("dr", east, west)
@@ -220,7 +227,9 @@ def test_many_partitions_share_the_memory(build, port):
         for _ in range(3):
             write_all()
             assert set(errors) == {None}
-        used = re.search(r'flotilla_memory_bytes\{.*use="reads".*\} (\d+)', http_get(metrics, "/metrics"))
+        used = re.search(
+            r'flotilla_memory_bytes\{.*use="reads".*\} (\d+)', http_get(metrics, "/metrics")
+        )
         assert 0 < int(used[1]) <= 1048576 // 4
         versions = {key: version - 1 for key, version in versions.items()}
         write_all()
@@ -247,7 +256,9 @@ def test_the_setting_waits_for_the_upgrade(build, port):
     """A leader of release 0.6.0 would ignore the conditions."""
     site = Site(build, 1, port)
     site.uses_dev = False
-    site.binaries[1] = os.path.join(ROOT, release(os.path.relpath(build, ROOT), "0.6.0"), "flotilla")
+    site.binaries[1] = os.path.join(
+        ROOT, release(os.path.relpath(build, ROOT), "0.6.0"), "flotilla"
+    )
     with site:
         site.topic("old", [{"key": "a", "value": "old", "partition": 0}])
         site.end(1, signal.SIGTERM)
