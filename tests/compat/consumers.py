@@ -6,6 +6,7 @@ do, prints "TOPIC,OFFSET,KEY,VALUE" for each record, with the key and value in h
 exits on any error that reaches the application.
 """
 
+import os
 import subprocess
 import sys
 from collections import defaultdict
@@ -44,18 +45,24 @@ NEED_NEW_GO = {"franz-go", "sarama"}  # Debian 12's Go cannot build them
 
 
 class RunningConsumer:
-    """Runs the program of a client within `with`. The group has the client's name."""
+    """Runs the program of a client within `with`. The group has the client's name, and the
+    suffix."""
 
-    def __init__(self, client, bootstrap, topics):
+    def __init__(self, client, bootstrap, topics, suffix=""):
         self.client = client
-        self.command = [*COMMANDS[client](), bootstrap, client, *topics]
+        self.command = [*COMMANDS[client](), bootstrap, client + suffix, *topics]
 
     def __enter__(self):
         self.output, self.errors = TemporaryFile("a+b"), TemporaryFile("a+b")
+        self.starts = 0
+        self.start()
+        return self
+
+    def start(self):
+        self.starts += 1
         self.process = subprocess.Popen(
             self.command, stdout=self.output, stderr=self.errors, preexec_fn=die_with_parent
         )
-        return self
 
     def __exit__(self, *_):
         self.process.kill()
@@ -68,6 +75,9 @@ class RunningConsumer:
         """{topic: [(offset, key, value)]} so far. Fails if the program has exited."""
         status = self.process.poll()
         expect(status is None, f"{self.client} exited with {status}: {tail(written(self.errors))}")
+        return self.printed()
+
+    def printed(self):
         records = defaultdict(list)
         for line in written(self.output).decode().split("\n")[:-1]:
             topic, offset, *fields = line.split(",")
@@ -76,5 +86,5 @@ class RunningConsumer:
 
 
 def written(file):
-    file.seek(0)
-    return file.read()
+    """The program shares the file's position, and moves it with each write."""
+    return os.pread(file.fileno(), os.fstat(file.fileno()).st_size, 0)

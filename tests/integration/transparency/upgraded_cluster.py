@@ -45,24 +45,30 @@ TIERED = "remote.storage.enable=true local.retention.ms=1"
 class UpgradedCluster(Members):
     ports_per_broker = 3  # clients, peers, metrics
 
-    def __init__(self, build, n, port, settings):
+    def __init__(self, build, n, port, settings, base=SETTINGS):
         replicas = [f"{kind}.replication.factor={n}" for kind in ("default", "offsets.topic")]
         old = release(build, "0.6.0")
-        super().__init__(old, n, port, [*SETTINGS, *replicas, *settings], dev=False)
-        self.new_binary = os.path.join(build, "flotilla")
+        super().__init__(old, n, port, [*base, *replicas, *settings], dev=False)
+        self.old_binary, self.new_binary = self.binary, os.path.join(build, "flotilla")
 
     def settings(self, node):
         return super().settings(node) | {"admin.listener": self.address(node, 2 * self.n)}
 
     def upgrade(self, *settings):
         """A rolling upgrade, without finalization."""
-        self.binary = self.new_binary
         self.defines += settings
+        self.restart_with(self.new_binary)
+
+    def roll_back(self):
+        self.restart_with(self.old_binary)
+
+    def restart_with(self, binary):
+        self.binary = binary
         for node in self.ports:
             self.end(node, signal.SIGTERM)
             self.configure(node)
             self.restart(node)
-            self.wait_ready(node)
+            self.wait_ready(node, timeout=PATIENCE)
             self.wait_in_sync()
         assert self.ask("cluster status")["level"] == 19
 
