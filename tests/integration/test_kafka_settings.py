@@ -176,6 +176,13 @@ def test_a_keystore_is_replaced_through_the_admin_api(containers, tmp_path):
     (described,) = admin.describe_configs([ConfigResource("broker", "1")]).values()
     assert described.result()[location].value.endswith("second.jks")
     assert described.result()[password].value is None
+    overridden = described.result()[location].synonyms["ssl.keystore.location"]
+    assert overridden.value.endswith("first.jks")
+    secrets = described.result()[password].synonyms
+    assert {name: entry.value for name, entry in secrets.items()} == {
+        password: None,
+        "ssl.keystore.password": None,
+    }
     assert STORE_PASSWORD not in containers.log(1)
 
     containers.stop(1)

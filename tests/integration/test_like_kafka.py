@@ -10,7 +10,7 @@ from members import TOLERATE_STALLS, Members
 from wire_client import NOT_COORDINATOR, WireClient
 
 NOT_LEADER_OR_FOLLOWER, INVALID_CONFIG, LOG_DIR_NOT_FOUND = 6, 40, 57
-GROUP_ID_NOT_FOUND, FENCED_LEADER_EPOCH = 69, 74
+GROUP_ID_NOT_FOUND, FENCED_LEADER_EPOCH, INVALID_REQUEST = 69, 74, 42
 BROKER, DYNAMIC_BROKER, DYNAMIC_DEFAULT = 4, 2, 3
 THROTTLES = (
     "leader.replication.throttled.rate",
@@ -61,6 +61,18 @@ def test_throttle_is_listed_only_while_it_is_set(client, key):
     assert describe(client, "1", lambda found: key in found)[key]["value"] == "1000"
     assert alter(client, "1", {key: None}) == 0
     describe(client, "1", lambda found: key not in found)
+
+
+@pytest.mark.parametrize(("rate", "error"), [(2.0**63, 0), (2.0**63 + 2048, INVALID_REQUEST)])
+def test_byte_rate_can_be_the_largest_long(cluster, client, rate, error):
+    entity = [{"entity_type": "client-id", "entity_name": "unlimited"}]
+    entry = {"entity": entity, "ops": [{"key": "producer_byte_rate", "value": rate}]}
+    [result] = client.request("alter_client_quotas", 1, entries=[entry])["entries"]
+    assert result["error_code"] == error
+    if not error:
+        [found] = comes_to(lambda: client.request("describe_client_quotas", 1)["entries"], bool)
+        assert found["values"][0]["value"] == rate
+        assert b"unlimited" in cluster.call("quota list")
 
 
 def test_unknown_broker_key_is_stored_without_its_value(cluster, client):

@@ -257,6 +257,9 @@ static char *value_text(struct request *rq, const char *key, double value,
         snprintf(text, sizeof text, "%.17g", value);
         return arena_strdup(&rq->arena, text);
     }
+    if (!is_int && value == most) { /* Java's Long.MAX_VALUE, as a double */
+        return arena_printf(&rq->arena, "%lld", (long long)INT64_MAX);
+    }
     if (value >= most || value != (double)(int64_t)value) {
         snprintf(text, sizeof text,
                  value < most ? "%s cannot be a fractional value."

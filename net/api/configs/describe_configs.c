@@ -7,6 +7,7 @@
 #include "auth/settings/security.h"
 #include "auth/settings/store_keys.h"
 #include "metadata/image/ignored_keys.h"
+#include "config/listener_keys.h"
 #include "config/listeners.h"
 #include "config/sensitive_keys.h"
 #include "metadata/image/config_effective.h"
@@ -282,6 +283,32 @@ static void describe_groups_claims(struct describe *d)
     }
 }
 
+/* The value set at run time, then the listener's in the broker's file, then
+ * the key for all listeners. Only `node` itself knows the last two. */
+static void store_synonyms(struct describe *d, node_id node,
+                           const struct image_config *set,
+                           struct describe_configs_response_config *c)
+{
+    struct request *rq = d->rq;
+    const struct broker *b = rq->shard->broker;
+    const char *name = arena_strdup(&rq->arena, set->name);
+    c->synonyms = api_alloc(rq, 6, sizeof *c->synonyms);
+    add_synonym(c, rq, name, set->value, SOURCE_DYNAMIC_BROKER);
+    if (node == broker_node(b)) {
+        char listener[CONFIG_NAME_MAX];
+        const char *key = listener_key_parse(name, listener)->name;
+        const char *in_file = broker_config_of_listener_alone(
+            broker_static_config(b), listener, key);
+        if (in_file != NULL) {
+            add_synonym(c, rq, name, in_file, SOURCE_STATIC);
+        }
+        broker_synonyms(d, key, c);
+    }
+    for (int i = 0; c->is_sensitive && i < c->n_synonyms; i++) {
+        c->synonyms[i].value = WIRE_NULL_STR;
+    }
+}
+
 /* Appends the stores that were set for a broker's listeners at run time. */
 static void describe_stores(struct describe *d, node_id node)
 {
@@ -303,6 +330,9 @@ static void describe_stores(struct describe *d, node_id node)
                     .is_sensitive = secret,
                     .config_type = (int8_t)key->type,
                     .documentation = WIRE_NULL_STR};
+            if (d->in->include_synonyms) {
+                store_synonyms(d, node, &set[i], &all[d->out->n_configs - 1]);
+            }
         }
     }
 }
