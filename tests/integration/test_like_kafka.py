@@ -11,6 +11,7 @@ from wire_client import NOT_COORDINATOR, WireClient
 
 NOT_LEADER_OR_FOLLOWER, INVALID_CONFIG, LOG_DIR_NOT_FOUND = 6, 40, 57
 GROUP_ID_NOT_FOUND, FENCED_LEADER_EPOCH, INVALID_REQUEST = 69, 74, 42
+UNKNOWN_TOPIC_OR_PARTITION = 3
 BROKER, DYNAMIC_BROKER, DYNAMIC_DEFAULT = 4, 2, 3
 THROTTLES = (
     "leader.replication.throttled.rate",
@@ -165,6 +166,22 @@ def test_relative_log_dir_is_found_by_its_absolute_path(build, port):
             assert move(path) == LOG_DIR_NOT_FOUND
     finally:
         cluster.close(failed=True)
+
+
+def test_alter_replica_log_dirs_has_one_result_for_each_topic(cluster, client):
+    path = client.request("describe_log_dirs", 2, topics=None)["results"][0]["log_dir"]
+    here = [{"name": "t", "partitions": [0]}, {"name": "tt", "partitions": [0]}]
+    nowhere = [{"name": "t", "partitions": [1, 2]}, {"name": "", "partitions": []}]
+    dirs = [{"path": path, "topics": here}, {"path": "/nowhere", "topics": nowhere}]
+    results = client.request("alter_replica_log_dirs", 2, dirs=dirs)["results"]
+    assert [
+        (r["topic_name"], {p["partition_index"]: p["error_code"] for p in r["partitions"]})
+        for r in results
+    ] == [
+        ("", {}),
+        ("t", {0: 0, 1: LOG_DIR_NOT_FOUND, 2: LOG_DIR_NOT_FOUND}),
+        ("tt", {0: UNKNOWN_TOPIC_OR_PARTITION}),
+    ]
 
 
 def test_follower_serves_a_consumer_that_names_the_leader_epoch(start_cluster):

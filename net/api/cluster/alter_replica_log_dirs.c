@@ -1,6 +1,8 @@
 /* AlterReplicaLogDirs: replicas of this broker go to another of its data
  * directories. Answered when that has begun; DescribeLogDirs tells how far it
  * is. */
+#include <stdlib.h>
+
 #include "base/env/process/working_dir.h"
 #include "broker/disk/relocations.h"
 #include "net/api/audit_event.h"
@@ -99,6 +101,26 @@ static enum kafka_error part_error(struct request *rq, int dir,
                : KAFKA_REPLICA_NOT_AVAILABLE;
 }
 
+/* A topic under one directory of the request. */
+struct move_entry {
+    const struct alter_replica_log_dirs_request_topic *topic;
+    int dir;
+    size_t position;
+};
+
+static int entry_order(const void *left, const void *right)
+{
+    const struct move_entry *a = left, *b = right;
+    struct wire_str x = a->topic->name, y = b->topic->name;
+    int32_t n = x.n < y.n ? x.n : y.n;
+    int order = n > 0 ? memcmp(x.p, y.p, (size_t)n) : 0;
+    return order != 0 ? order
+           : x.n != y.n
+               ? (x.n < y.n ? -1 : 1)
+               : (a->position > b->position) - (a->position < b->position);
+}
+
+/* Appends to the partitions of `out`, which have space for that. */
 static void move_topic(struct move_call *call, int dir,
                        const struct alter_replica_log_dirs_request_topic *in,
                        struct alter_replica_log_dirs_response_result *out)
@@ -106,21 +128,18 @@ static void move_topic(struct move_call *call, int dir,
     struct request *rq = call->rq;
     const struct image_topic *topic = NULL;
     (void)access_topic(rq, ACCESS_GRANTED, in->name, NULL, &topic);
-    out->topic_name = in->name;
-    out->partitions =
-        api_alloc(rq, (size_t)in->n_partitions, sizeof *out->partitions);
-    out->n_partitions = in->n_partitions;
     for (int i = 0; i < in->n_partitions; i++) {
         int32_t index = in->partitions[i];
         enum kafka_error e = part_error(rq, dir, topic, index);
-        out->partitions[i].partition_index = index;
-        out->partitions[i].error_code = (int16_t)e;
+        int at = out->n_partitions++;
+        out->partitions[at].partition_index = index;
+        out->partitions[at].error_code = (int16_t)e;
         if (e == KAFKA_NONE) {
             call->parts[call->n_parts++] =
                 (struct move_part){.id = {topic->id, index},
                                    .topic = in->name,
                                    .dir = dir,
-                                   .error = &out->partitions[i].error_code};
+                                   .error = &out->partitions[at].error_code};
         }
     }
 }
@@ -158,6 +177,36 @@ static int find_dir(struct request *rq, struct wire_str path)
     return found;
 }
 
+/* Like Kafka, responds with one result for each topic, even if the request
+ * names the topic under several directories. */
+static void move_topics(struct move_call *call, size_t n_topics, size_t n_parts)
+{
+    struct request *rq = call->rq;
+    struct move_entry *entries = api_alloc(rq, n_topics + 1, sizeof *entries);
+    size_t n = 0;
+    for (int d = 0; d < call->in.n_dirs; d++) {
+        int dir = find_dir(rq, call->in.dirs[d].path);
+        for (int t = 0; t < call->in.dirs[d].n_topics; t++, n++) {
+            entries[n] =
+                (struct move_entry){&call->in.dirs[d].topics[t], dir, n};
+        }
+    }
+    qsort(entries, n, sizeof *entries, entry_order);
+    struct alter_replica_log_dirs_response_result *out = NULL;
+    struct alter_replica_log_dirs_response_partition *unused =
+        api_alloc(rq, n_parts + 1, sizeof *unused);
+    call->out.results = api_alloc(rq, n_topics, sizeof *call->out.results);
+    for (const struct move_entry *e = entries; e < entries + n; e++) {
+        if (out == NULL || !wire_str_equal(out->topic_name, e->topic->name)) {
+            out = &call->out.results[call->out.n_results++];
+            *out = (struct alter_replica_log_dirs_response_result){
+                .topic_name = e->topic->name, .partitions = unused};
+        }
+        move_topic(call, e->dir, e->topic, out);
+        unused = out->partitions + out->n_partitions;
+    }
+}
+
 void api_alter_replica_log_dirs(struct request *rq)
 {
     struct move_call *call = api_alloc(rq, 1, sizeof *call);
@@ -175,14 +224,7 @@ void api_alter_replica_log_dirs(struct request *rq)
     call->rq = rq;
     call->parts = api_alloc(rq, n_parts, sizeof *call->parts);
     alter_replica_log_dirs_response_init(&call->out);
-    call->out.results = api_alloc(rq, n_topics, sizeof *call->out.results);
-    for (int d = 0; d < call->in.n_dirs; d++) {
-        int dir = find_dir(rq, call->in.dirs[d].path);
-        for (int t = 0; t < call->in.dirs[d].n_topics; t++) {
-            move_topic(call, dir, &call->in.dirs[d].topics[t],
-                       &call->out.results[call->out.n_results++]);
-        }
-    }
+    move_topics(call, n_topics, n_parts);
     call->step.start = shard_begin;
     call->step.back = shard_back;
     group_api_begin(rq, &call->step, broker_shard(rq->shard->broker, 0));
