@@ -18,11 +18,12 @@ ISOLATED = (
 )  # fmt: skip
 OPTIONS = (
     *QUICK,
-    "-XX:TieredStopAtLevel=4",  # the TLS tests generate hundreds of RSA keys
+    "-XX:TieredStopAtLevel=4",  # for the RSA keys of the TLS tests
     "-Xms400m",
     "-Xmx1g",
     "--add-opens=java.base/java.lang=ALL-UNNAMED",
     "--add-opens=java.base/java.util=ALL-UNNAMED",
+    "--add-exports=java.security.jgss/sun.security.krb5=ALL-UNNAMED",
     "-Djava.net.preferIPv4Stack=true",
     "-Djdk.lang.Process.launchMechanism=VFORK",
 )
@@ -60,6 +61,10 @@ class Jvm:
             "flotilla.verbose": args.verbose,
         }
         java = ["java", *OPTIONS, *(f"-D{key}={value}" for key, value in properties.items())]
+        # Mockito would attach this agent through a file in /tmp that is named after the JVM's pid,
+        # which is 1 in every namespace.
+        [agent] = Path(args.class_path.split(":")[-1]).parent.glob("byte-buddy-agent-*.jar")
+        java.append(f"-javaagent:{agent}")
         with open(log, "ab") as errors:
             self.process = subprocess.Popen(
                 [*ISOLATED, scratch, *java, "-cp", args.class_path, "flotilla.Runner"], bufsize=0,

@@ -28,6 +28,8 @@ public final class Broker {
     private static final int READY_SECONDS = 20;
     private static final int STOP_SECONDS = 30;
     private static final String JAAS_FILE = "java.security.auth.login.config";
+    private static final String KERBEROS_FILE = "java.security.krb5.conf";
+    private static final String STARTS_FIRST_BROKERS = "createBrokers|\\$anonfun\\$setUp\\$\\d+";
     private static final AtomicInteger PORTS_USED = new AtomicInteger();
 
     final Cluster cluster;
@@ -78,7 +80,7 @@ public final class Broker {
     public void start() {
         deferred = process == null;
         boolean amongFirst = StackWalker.getInstance()
-            .walk(frames -> frames.anyMatch(frame -> frame.getMethodName().equals("createBrokers")));
+            .walk(frames -> frames.anyMatch(frame -> frame.getMethodName().matches(STARTS_FIRST_BROKERS)));
         if (!amongFirst) {
             launchIfDeferred();
             awaitReady();
@@ -121,6 +123,10 @@ public final class Broker {
                 .redirectError(ProcessBuilder.Redirect.appendTo(folder.resolve("log").toFile()));
         if (System.getProperty(JAAS_FILE) != null) {
             builder.environment().put("KAFKA_OPTS", "-D" + JAAS_FILE + "=" + System.getProperty(JAAS_FILE));
+        }
+        if (System.getProperty(KERBEROS_FILE) != null) {
+            builder.environment().put("KRB5_CONFIG", System.getProperty(KERBEROS_FILE));
+            builder.environment().put("KRB5RCACHEDIR", folder.toString());
         }
         return builder.start();
     }
@@ -229,7 +235,7 @@ public final class Broker {
         synchronized (sending) {
             try {
                 if (connection == null) {
-                    String user = hasAuthorizer() ? Settings.ADAPTER_USER : null;
+                    String user = needsLogin() ? Settings.ADAPTER_USER : null;
                     connection = new Connection(port(Settings.ADAPTER_LISTENER), user);
                 }
                 return connection.send(request);
@@ -238,6 +244,11 @@ public final class Broker {
                 throw new UncheckedIOException(e);
             }
         }
+    }
+
+    /** Whether the adapter logs in. Requests about delegation tokens need that, too. */
+    boolean needsLogin() {
+        return hasAuthorizer() || config.originals().containsKey("delegation.token.secret.key");
     }
 
     boolean hasAuthorizer() {

@@ -7,6 +7,7 @@ import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentSkipListMap;
+import java.util.function.Function;
 import kafka.server.SharedServer;
 import org.apache.kafka.common.message.DescribeUserScramCredentialsRequestData;
 import org.apache.kafka.common.requests.DescribeUserScramCredentialsRequest;
@@ -67,10 +68,14 @@ public final class Cluster {
     }
 
     public static void awaitEqualMetadata() throws InterruptedException {
+        awaitEqual("topics", Cluster::topics);
+    }
+
+    static void awaitEqual(String what, Function<Broker, Object> view) throws InterruptedException {
         for (Cluster cluster : BY_ID.values()) {
             TestUtils.waitForCondition(
-                () -> cluster.running().stream().map(Cluster::topics).distinct().count() <= 1,
-                "The brokers list different topics");
+                () -> cluster.running().stream().map(view).distinct().count() <= 1,
+                "The brokers list different " + what);
         }
     }
 

@@ -5,6 +5,8 @@ import javassist.ClassPool;
 import javassist.CtClass;
 import javassist.CtMethod;
 import javassist.NotFoundException;
+import javassist.expr.ExprEditor;
+import javassist.expr.MethodCall;
 
 /** Writes changed copies of a few classes of Kafka and JUnit, which precede the jars on the class path.
  *
@@ -15,6 +17,7 @@ public final class Patcher {
     }
 
     private static final String KIT = "org.apache.kafka.common.test.";
+    private static final String CONNECT = "org.apache.kafka.connect.runtime.";
     private static final String BROKER = "flotilla.Cluster.broker($0.sharedServer())";
     private static final String CLUSTER = "flotilla.Cluster.of($0.sharedServer())";
 
@@ -32,6 +35,11 @@ public final class Patcher {
         // With separate and with combined controllers, a test would get the same Flotilla cluster twice.
         edit(folder, KIT + "api.ClusterConfig", c -> c.getDeclaredMethod("clusterTypes").insertAfter(
             "if ($_.size() > 1) $_ = java.util.Collections.singleton(" + KIT + "api.Type.CO_KRAFT);"));
+        edit(folder, "org.apache.kafka.test.TestSslUtils", c -> c.getDeclaredMethod("generateKeyPair")
+            .insertBefore("if ($1.equals(\"RSA\")) return flotilla.RsaKeys.next();"));
+        // Each Connect worker would otherwise scan all the jars for plug-ins.
+        edit(folder, CONNECT + "WorkerConfig", c -> replace(c, "pluginDiscovery",
+            "return " + CONNECT + "isolation.PluginDiscoveryMode.SERVICE_LOAD;"));
     }
 
     private static void patchServers(String folder) throws Exception {
@@ -43,9 +51,9 @@ public final class Patcher {
             replace(c, "isShutdown", "return !" + BROKER + ".isRunning();");
             replace(c, "boundPort", "return " + BROKER + ".boundPort($1);");
             replace(c, "brokerState clusterId metadataCache socketServer authorizerPlugin groupCoordinator"
-                + " dataPlaneRequestProcessor replicaManager logManager lifecycleManager",
+                + " dataPlaneRequestProcessor replicaManager logManager lifecycleManager tokenCache",
                 "return new flotilla.ServerObjects(" + BROKER + ").METHOD();");
-            replace(c, "quotaManagers transactionCoordinator credentialProvider tokenCache brokerTopicStats"
+            replace(c, "quotaManagers transactionCoordinator credentialProvider brokerTopicStats"
                 + " sharePartitionManager shareCoordinator clientMetricsManager"
                 + " groupConfigManager logDirFailureChannel",
                 "throw new flotilla.Internals(\"BrokerServer.METHOD\");");
@@ -78,7 +86,26 @@ public final class Patcher {
         });
         edit(folder, "org.apache.kafka.metadata.storage.Formatter", c -> c.getDeclaredMethod("setScramArguments")
             .insertBefore("flotilla.Cluster.setInitialUsers($1);"));
-        // Most tests of this class end by reading the topic in which Kafka stores the state of share groups.
+        edit(folder, "kafka.server.DynamicBrokerReconfigurationTest", c -> replace(c, "waitForConfigOnServer",
+            "new flotilla.ServerObjects(flotilla.Cluster.broker(((kafka.server.BrokerServer) $1).sharedServer()))"
+                + ".awaitConfig($2, $3);"));
+        edit(folder, "kafka.api.QuotaTestClients", c -> {
+            replace(c, "waitForQuotaUpdate", "flotilla.Quotas.awaitEqual();");
+            replace(c, "throttleMetric", "return flotilla.Quotas.throttleTime($1, $0.producer(), $0.consumer());");
+            replace(c, "exemptRequestMetric", "throw new flotilla.Internals(\"the metric exempt-request-time\");");
+            replace(c, "verifyThrottleTimeRequestChannelMetric", "");
+        });
+        // Without the test's principal builder, its users have their login names.
+        edit(folder, "kafka.api.SaslPlainSslEndToEndAuthorizationTest", c -> {
+            String user = "return new org.apache.kafka.common.security.auth.KafkaPrincipal(\"User\", \"plain-%s\");";
+            replace(c, "clientPrincipal", user.formatted("user"));
+            replace(c, "kafkaPrincipal", user.formatted("admin"));
+        });
+        String purgeTest = "org.apache.kafka.streams.integration.PurgeRepartitionTopicIntegrationTest";
+        edit(folder, purgeTest, c -> usePublicKeys(c, "topicPrefix"));
+        edit(folder, purgeTest + "$RepartitionTopicCreatedWithExpectedConfigs", c -> usePublicKeys(c, "get"));
+        // Most tests of these classes end by reading the server's metrics, or its topic for the state of share groups.
+        edit(folder, "kafka.api.EndToEndAuthorizationTest", c -> replace(c, "confirmReauthenticationMetrics", ""));
         edit(folder, "org.apache.kafka.clients.consumer.ShareConsumerTest",
             c -> replace(c, "verifyShareGroupStateTopicRecordsProduced", ""));
     }
@@ -87,6 +114,18 @@ public final class Patcher {
         CtClass target = ClassPool.getDefault().get(className);
         edit.apply(target);
         target.writeFile(folder);
+    }
+
+    /** Passes segment.bytes to the named method in place of internal.segment.bytes, which Kafka has for its tests. */
+    private static void usePublicKeys(CtClass target, String method) throws CannotCompileException {
+        target.instrument(new ExprEditor() {
+            @Override
+            public void edit(MethodCall call) throws CannotCompileException {
+                if (call.getMethodName().equals(method) && call.getSignature().startsWith("(Ljava/lang/String;)")) {
+                    call.replace("$_ = $proceed($1.replaceFirst(\"^internal.\", \"\"));");
+                }
+            }
+        });
     }
 
     /** Replaces the bodies of the named methods. In the code, METHOD stands for each name. */

@@ -11,7 +11,6 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Timer;
 import java.util.TimerTask;
-import kafka.server.QuorumTestHarness;
 import org.junit.platform.engine.FilterResult;
 import org.junit.platform.engine.TestExecutionResult;
 import org.junit.platform.engine.TestSource;
@@ -74,22 +73,24 @@ public final class Runner implements TestExecutionListener {
     }
 
     private static List<String> methods(TestPlan plan) {
-        List<String> names = new ArrayList<>();
+        List<MethodSource> tests = new ArrayList<>();
         for (TestIdentifier root : plan.getRoots()) {
             for (TestIdentifier test : plan.getDescendants(root)) {
-                if (test.getSource().orElse(null) instanceof MethodSource source && startsBrokers(source)) {
-                    names.add(source.getMethodName());
+                if (test.getSource().orElse(null) instanceof MethodSource source) {
+                    tests.add(source);
                 }
             }
         }
-        return names.stream().distinct().sorted().toList();
+        // In a class that marks the tests that get a cluster, the others are unit tests.
+        if (tests.stream().anyMatch(Runner::getsCluster)) {
+            tests.removeIf(test -> !getsCluster(test));
+        }
+        return tests.stream().map(MethodSource::getMethodName).distinct().sorted().toList();
     }
 
-    /** The classes of Kafka's tools also have unit tests, which say nothing about a broker. */
-    private static boolean startsBrokers(MethodSource test) {
-        return QuorumTestHarness.class.isAssignableFrom(test.getJavaClass())
-            || Arrays.stream(test.getJavaMethod().getAnnotations())
-                .anyMatch(annotation -> annotation.annotationType().getSimpleName().startsWith("Cluster"));
+    private static boolean getsCluster(MethodSource test) {
+        return Arrays.stream(test.getJavaMethod().getAnnotations())
+            .anyMatch(annotation -> annotation.annotationType().getSimpleName().startsWith("Cluster"));
     }
 
     private static String variant(TestIdentifier test, String method) {

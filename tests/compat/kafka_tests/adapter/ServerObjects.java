@@ -1,18 +1,26 @@
 package flotilla;
 
 import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.Properties;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
+import java.util.stream.Stream;
 import kafka.log.LogManager;
 import kafka.network.SocketServer;
 import kafka.server.KafkaApis;
 import kafka.server.ReplicaManager;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.Uuid;
+import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.internals.Plugin;
 import org.apache.kafka.common.network.ListenerName;
+import org.apache.kafka.common.requests.DescribeDelegationTokenRequest;
+import org.apache.kafka.common.requests.DescribeDelegationTokenResponse;
+import org.apache.kafka.common.security.token.delegation.DelegationToken;
+import org.apache.kafka.common.security.token.delegation.TokenInformation;
+import org.apache.kafka.common.security.token.delegation.internals.DelegationTokenCache;
 import org.apache.kafka.common.utils.Utils;
 import org.apache.kafka.controller.Controller;
 import org.apache.kafka.controller.ResultOrError;
@@ -22,6 +30,7 @@ import org.apache.kafka.metadata.KRaftMetadataCache;
 import org.apache.kafka.server.BrokerLifecycleManager;
 import org.apache.kafka.server.authorizer.Authorizer;
 import org.apache.kafka.storage.internals.log.LogCleaner;
+import org.apache.kafka.test.TestUtils;
 import scala.Option;
 
 /** The objects that tests get from Kafka's servers, mostly to wait for a change. They send requests to Flotilla. */
@@ -58,6 +67,7 @@ public final class ServerObjects {
     public KafkaApis dataPlaneRequestProcessor() {
         return Stub.of(KafkaApis.class, (name, args) -> switch (name) {
             case "metadataCache" -> metadataCache();
+            case "authorizerPlugin" -> authorizerPlugin();
             case "brokerId" -> broker.id;
             case "clusterId" -> clusterId();
             case "isConsumerGroupProtocolEnabled" -> true;
@@ -69,6 +79,24 @@ public final class ServerObjects {
         return broker.hasAuthorizer()
             ? Option.apply(Plugin.wrapInstance(new Acls(broker).asAuthorizer(), null, "authorizer"))
             : Option.empty();
+    }
+
+    public DelegationTokenCache tokenCache() {
+        return Stub.of(DelegationTokenCache.class, (name, args) -> name.equals("tokens") ? tokens() : null);
+    }
+
+    private List<TokenInformation> tokens() {
+        DescribeDelegationTokenResponse response = broker.send(new DescribeDelegationTokenRequest.Builder(null));
+        return response.tokens().stream().map(DelegationToken::tokenInfo).toList();
+    }
+
+    /** Waits until the broker has a dynamic value, of its own or for all brokers. */
+    public void awaitConfig(String key, String value) throws InterruptedException {
+        TestUtils.waitForCondition(
+            () -> Stream.of("" + broker.id, "")
+                .map(name -> metadataCache().config(new ConfigResource(ConfigResource.Type.BROKER, name)))
+                .anyMatch(values -> value.equals(values.get(key))),
+            "Broker " + broker.id + " does not have " + key + "=" + value);
     }
 
     public GroupCoordinator groupCoordinator() {

@@ -9,10 +9,14 @@ import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.stream.Collectors;
+import kafka.api.SaslPlainSslEndToEndAuthorizationTest;
+import kafka.api.SaslPlainSslEndToEndAuthorizationTest.Credentials$;
 import kafka.server.KafkaConfig;
 import org.apache.kafka.common.config.types.Password;
 import org.apache.kafka.common.security.auth.KafkaPrincipalBuilder;
 import org.apache.kafka.common.security.auth.PlaintextAuthenticationContext;
+import org.apache.kafka.common.security.plain.PlainLoginModule;
+import scala.jdk.javaapi.CollectionConverters;
 
 /** Translates the configuration that a test gives a Kafka broker. Most keys stay as they are. */
 final class Settings {
@@ -22,7 +26,7 @@ final class Settings {
     /** Kafka's traffic between servers. Flotilla has peer.listener for that. */
     private static final String DROPPED = "controller\\.quorum\\..*|controller\\.listener\\.names|metadata\\.log\\.dir"
         + "|log\\.dir|broker\\.id|inter\\.broker\\.listener\\.name|security\\.inter\\.broker\\.protocol"
-        + "|sasl\\.mechanism\\.(inter|controller).*";
+        + "|sasl\\.mechanism\\.(inter|controller).*|sasl\\.client\\.callback\\.handler\\.class";
     /** Small brokers that tolerate the stalls of a busy machine. */
     private static final Map<String, String> FIXED = Map.of(
         "process.roles", "broker,controller",
@@ -49,6 +53,7 @@ final class Settings {
             }
         });
         translateListeners();
+        translatePasswordCheck();
         values.keySet().removeIf(key -> key.matches(DROPPED));
         values.putAll(FIXED);
         values.put("node.id", "" + broker.id);
@@ -82,7 +87,7 @@ final class Settings {
 
     private void translateListeners() throws IOException, ReflectiveOperationException {
         List<String> ofControllers = List.of(values.get("controller.listener.names").split(","));
-        KafkaPrincipalBuilder principals = takePrincipalBuilder();
+        KafkaPrincipalBuilder ofBroker = takePrincipalBuilder("", null);
         for (String listener : values.get("listeners").split(",")) {
             String name = listener.split(":")[0].trim();
             int requestedPort = Integer.parseInt(listener.replaceAll(".*:", ""));
@@ -92,6 +97,7 @@ final class Settings {
             if (requestedPort != 0) {
                 broker.ports.put(name, requestedPort);
             }
+            KafkaPrincipalBuilder principals = takePrincipalBuilder(prefix(name), ofBroker);
             if (principals != null && protocol(name).equals("PLAINTEXT")) {
                 var context = new PlaintextAuthenticationContext(InetAddress.getLoopbackAddress(), name);
                 String user = principals.build(context).getName();
@@ -102,7 +108,7 @@ final class Settings {
                 addListener(name, broker.port(name), protocol(name));
             }
         }
-        if (broker.hasAuthorizer()) {
+        if (broker.needsLogin()) {
             addLoginListener(ADAPTER_LISTENER, broker.port(ADAPTER_LISTENER), ADAPTER_USER);
         } else {
             addListener(ADAPTER_LISTENER, broker.port(ADAPTER_LISTENER), "PLAINTEXT");
@@ -110,6 +116,22 @@ final class Settings {
         values.put("listeners", join(listeners));
         values.put("advertised.listeners", join(advertised));
         values.put("listener.security.protocol.map", join(protocols));
+    }
+
+    /** One test checks PLAIN passwords with a Java class. The listener gets the same users in its JAAS configuration. */
+    private void translatePasswordCheck() {
+        String prefix = prefix("SASL_SSL") + "plain.sasl.";
+        String handler = values.getOrDefault(prefix + "server.callback.handler.class", "");
+        if (handler.startsWith(SaslPlainSslEndToEndAuthorizationTest.class.getName())) {
+            values.remove(prefix + "server.callback.handler.class");
+            values.put(prefix + "jaas.config", plainUsers(CollectionConverters.asJava(Credentials$.MODULE$.allUsers())));
+        }
+    }
+
+    private static String plainUsers(Map<String, String> passwords) {
+        return passwords.entrySet().stream()
+            .map(user -> " user_" + user.getKey() + "=\"" + user.getValue() + "\"")
+            .collect(Collectors.joining("", PlainLoginModule.class.getName() + " required", ";"));
     }
 
     private String protocol(String listener) {
@@ -121,12 +143,14 @@ final class Settings {
         return listener;
     }
 
-    /** Removes and returns the test's own principal builder. Returns null if it has none. */
-    private KafkaPrincipalBuilder takePrincipalBuilder() throws ReflectiveOperationException {
-        if (!values.getOrDefault("principal.builder.class", "").contains("Test")) {
-            return null;
+    /** Removes and returns the test's own principal builder, or returns the fallback if it has none. */
+    private KafkaPrincipalBuilder takePrincipalBuilder(String prefix, KafkaPrincipalBuilder fallback)
+        throws ReflectiveOperationException {
+        String key = prefix + "principal.builder.class";
+        if (!values.getOrDefault(key, "").contains("Test")) {
+            return fallback;
         }
-        var constructor = Class.forName(values.remove("principal.builder.class")).getDeclaredConstructor();
+        var constructor = Class.forName(values.remove(key)).getDeclaredConstructor();
         constructor.setAccessible(true);
         return (KafkaPrincipalBuilder) constructor.newInstance();
     }
@@ -139,9 +163,12 @@ final class Settings {
 
     private void addLoginListener(String name, int port, String user) {
         addListener(name, port, "SASL_PLAINTEXT");
-        String prefix = "listener.name." + name.toLowerCase();
-        values.put(prefix + ".sasl.enabled.mechanisms", "PLAIN");
-        values.put(prefix + ".plain.sasl.jaas.config", "org.apache.kafka.common.security.plain.PlainLoginModule"
-            + " required user_" + user + "=\"" + Connection.PASSWORD + "\";");
+        values.put(prefix(name) + "sasl.enabled.mechanisms", "PLAIN");
+        values.put(prefix(name) + "connections.max.reauth.ms", "0"); // a Connection logs in only once
+        values.put(prefix(name) + "plain.sasl.jaas.config", plainUsers(Map.of(user, Connection.PASSWORD)));
+    }
+
+    private static String prefix(String listener) {
+        return "listener.name." + listener.toLowerCase() + ".";
     }
 }
