@@ -264,13 +264,6 @@ static enum err check_name(const struct decide *d, const char *name,
                       "Topic '%.200s' already exists.", name);
         return ERR_INVALID;
     }
-    if (strcmp(name, "__cluster_metadata") == 0) {
-        decide_refuse(result, KAFKA_INVALID_REQUEST,
-                      "Topic name '%s' is reserved for the cluster's metadata. "
-                      "Choose another name.",
-                      name);
-        return ERR_INVALID;
-    }
     if (alike != NULL && alike->topic != NULL) {
         decide_refuse(result, KAFKA_INVALID_TOPIC_EXCEPTION,
                       "Topic '%.90s' collides with %stopic: %.90s", name,
@@ -278,6 +271,21 @@ static enum err check_name(const struct decide *d, const char *name,
         return ERR_INVALID;
     }
     return ERR_OK;
+}
+
+/* Earlier releases allowed the name, so a restore or a link may copy it. */
+static enum err check_reserved_name(const struct metadata_new_topic *t,
+                                    struct metadata_topic_result *result)
+{
+    if (strcmp(t->name, "__cluster_metadata") != 0 ||
+        mirror_is_read_only(t->mirror.state)) {
+        return ERR_OK;
+    }
+    decide_refuse(result, KAFKA_INVALID_REQUEST,
+                  "Topic name '%s' is reserved for the cluster's metadata. "
+                  "Choose another name.",
+                  t->name);
+    return ERR_INVALID;
 }
 
 enum err decide_check_new_name(const struct decide *d,
@@ -438,6 +446,7 @@ static void create_one(struct decide *d, const struct metadata_new_topic *t,
         .mirror = t->mirror};
     const struct tier_settings tier = {&blank, t->configs, t->n_configs};
     if ((!replaces && check_name(d, t->name, alike, result) != ERR_OK) ||
+        check_reserved_name(t, result) != ERR_OK ||
         decide_check_new_mirror(d, &t->mirror, blank.internal, result) !=
             ERR_OK ||
         decide_check_topic_configs(d, t->configs, t->n_configs, result) !=

@@ -15,11 +15,17 @@ static bool starts_with(const char *text, const char *start)
 
 static bool may_ignore(const char *key)
 {
+    static const char *const never[] = {
+        "console.oidc.", "listener.name.",     "queued.", "remote.log.",
+        "sasl.",         "share.coordinator.", "ssl."};
+    for (size_t i = 0; i < sizeof never / sizeof *never; i++) {
+        if (starts_with(key, never[i])) {
+            return false;
+        }
+    }
     size_t n = strspn(key, NAME_CHARACTERS);
     return n > 0 && key[n] == '\0' && n + sizeof PREFIX <= CONFIG_NAME_MAX &&
-           config_key_find(CONFIG_BROKER, key) == NULL &&
-           !starts_with(key, "listener.name.") && !starts_with(key, "ssl.") &&
-           !starts_with(key, "sasl.") && !starts_with(key, "console.oidc.");
+           config_key_find(CONFIG_BROKER, key) == NULL;
 }
 
 char *config_ignored_key_stored(const char *key, struct arena *arena)

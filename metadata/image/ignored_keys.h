@@ -15,7 +15,8 @@
 #define CONFIG_IGNORED_KEYS_MAX 64
 
 /* The name under which `key` is stored. NULL if the key is known or malformed,
- * or if it configures a listener or security: those must not fail silently. */
+ * or if it configures a listener, security or a feature of Kafka's own: those
+ * must not fail silently. */
 char *config_ignored_key_stored(const char *key, struct arena *arena);
 /* The reverse. NULL if `stored` is the name of another setting. */
 const char *config_ignored_key(const char *stored);

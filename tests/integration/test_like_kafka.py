@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 from harness import comes_to, free_ports
 from members import TOLERATE_STALLS, Members
+from release import release
 from wire_client import NOT_COORDINATOR, WireClient
 
 NOT_LEADER_OR_FOLLOWER, INVALID_CONFIG, LOG_DIR_NOT_FOUND = 6, 40, 57
@@ -105,7 +106,8 @@ def test_unknown_broker_keys_are_bounded(client):
 
 
 @pytest.mark.parametrize(
-    "key", ["ssl.plugin", "sasl.plugin", "listener.name.a.plugin", "a b", "", "k" * 200]
+    "key",
+    ["ssl.plugin", "sasl.plugin", "listener.name.a.plugin", "remote.log.a", "a b", "", "k" * 200],
 )
 def test_unknown_security_key_or_malformed_key_is_rejected(client, key):
     assert alter(client, "1", {key: "1"}) == INVALID_CONFIG
@@ -144,6 +146,16 @@ def test_broker_is_no_coordinator_before_the_internal_topics_exist(start_cluster
     client = WireClient(start_cluster(1))
     assert client.request("heartbeat", 3, group_id="g")["error_code"] == NOT_COORDINATOR
     assert client.request("end_txn", 2, transactional_id="x")["error_code"] == NOT_COORDINATOR
+
+
+def test_topic_with_the_reserved_name_is_restored(build, cluster, port, tmp_path):
+    """Release 0.6.0 allowed that name."""
+    with Members(release(build, "0.6.0"), 1, port) as old:
+        old.call("topic create __cluster_metadata -p 1")
+        old.call("produce __cluster_metadata", stdin=b"kept\n")
+        old.call(f"backup create {tmp_path}/backup")
+    cluster.call(f"backup restore {tmp_path}/backup --topic __cluster_metadata --yes")
+    assert cluster.call("consume __cluster_metadata -e") == b"kept\n"
 
 
 def test_relative_log_dir_is_found_by_its_absolute_path(build, port):

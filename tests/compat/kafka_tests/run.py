@@ -40,6 +40,8 @@ def arguments():
         help="which finished tests run again; stale ones ran on another binary")  # fmt: skip
     add("--report", action="store_true", help="only print the results so far")
     args = parser.parse_args()
+    if args.jobs < 1:
+        parser.error("--jobs must be at least 1")
     args.binary = (args.build / "flotilla").resolve()
     default = args.build / "test-logs" / f"kafka-tests-{args.plan.stem}-{args.peer}"
     args.results = (args.results or default).resolve()
@@ -85,6 +87,8 @@ def find_tests(args):
             expect(found, f"{name} has no test {glob}")
             tests |= dict.fromkeys(found, area)
     only = args.only or ["*"]
+    for glob in only:
+        expect(any(fnmatchcase(short(t), glob) for t in tests), f"no test of the plan is {glob}")
     return {t: area for t, area in tests.items() if any(fnmatchcase(short(t), g) for g in only)}
 
 
@@ -94,7 +98,8 @@ class Run:
         self.tests = find_tests(args)
         self.listed = Listed((HERE / "listed.txt").read_text() if args.peer == "flotilla" else "")
         build_id = hashlib.sha256(args.binary.read_bytes()).hexdigest()[:12]
-        self.results = Results(args.results / "results.jsonl", build_id)
+        name = "results.jsonl" if args.peer == "flotilla" else f"results-{args.peer}.jsonl"
+        self.results = Results(args.results / name, build_id)
 
     def verdicts(self, test):
         """The name, the verdict and the unexplained problems of each variant of a method."""
@@ -186,9 +191,15 @@ class Run:
         print(f"\n{'':32}", *(f"{column:>9}" for column in columns))
         for area, count in counts.items():
             print(f"{area:32}", *(f"{count[column]:9}" for column in columns))
+        not_started = sum(bool(self.listed.kind_if_not_run(short(t))) for t in self.tests)
+        finished = [test for test in self.tests if self.results.variants(test) is not None]
+        if not_started:
+            print(f"{not_started} listed methods are not started.")
+        if stale := sum(not self.results.is_current(test) for test in finished):
+            print(f"{stale} methods have results from another binary.")
         print(f"The logs are in {self.args.results}.")
         print(f"{total['passed']} passed, {total['failed'] + total['pending']} failed")
-        return int(total["failed"] + total["pending"] > 0 or not self.tests)
+        return int(total["failed"] + total["pending"] > 0 or not finished)
 
 
 def main():
