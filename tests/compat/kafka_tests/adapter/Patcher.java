@@ -37,6 +37,9 @@ public final class Patcher {
             "if ($_.size() > 1) $_ = java.util.Collections.singleton(" + KIT + "api.Type.CO_KRAFT);"));
         edit(folder, "org.apache.kafka.test.TestSslUtils", c -> c.getDeclaredMethod("generateKeyPair")
             .insertBefore("if ($1.equals(\"RSA\")) return flotilla.RsaKeys.next();"));
+        // The threads of the tests' Kerberos server would otherwise spin, and slow the clients down to below their quotas.
+        edit(folder, "org.apache.mina.transport.socket.nio.NioProcessor",
+            c -> c.getMethod("select", "(J)I").insertBefore("Thread.sleep(5L);"));
         // Each Connect worker would otherwise scan all the jars for plug-ins.
         edit(folder, CONNECT + "WorkerConfig", c -> replace(c, "pluginDiscovery",
             "return " + CONNECT + "isolation.PluginDiscoveryMode.SERVICE_LOAD;"));
