@@ -160,6 +160,7 @@ static struct broker_stats *some_numbers(void)
         .findings = {"A problem.", ""}, .n_certificates = 1, &expiry});
     n->partitions.read_bytes = n->partitions.read_bytes_max = 14;
     n->partitions.recycled_segments = 17;
+    n->partitions.append_conflicts = 18;
     n->partitions.cached_bytes = n->partitions.device_bytes = 15;
     for (int i = 0; i < N_WAIT_CAUSES; i++) {
         n->partitions.slow_requests[i] = 16;
