@@ -7,6 +7,8 @@ Each line is a payment's unique id and its amount in cents, which is negative fo
 
 import json
 import sys
+from collections.abc import Callable
+from typing import Any
 
 from confluent_kafka import (  # type: ignore
     Consumer,
@@ -21,6 +23,18 @@ from confluent_kafka.admin import AdminClient, ConfigResource  # type: ignore
 TOPIC = "accounts"
 CONFLICT = KafkaError.INVALID_RECORD
 OUTCOME_UNKNOWN = KafkaError._MSG_TIMED_OUT
+PERMANENT = (KafkaError.UNKNOWN_TOPIC_OR_PART, KafkaError.TOPIC_AUTHORIZATION_FAILED)
+
+
+def retry(request: Callable[[], Any]) -> Any:
+    """The client does not repeat its queries when a broker fails."""
+    while True:
+        try:
+            return request()
+        except KafkaException as exception:
+            if exception.args[0].code() in PERMANENT:
+                raise
+            print(exception, file=sys.stderr)
 
 
 class Account:
@@ -38,17 +52,13 @@ class Account:
             "enable.partition.eof": True,
             "fetch.wait.max.ms": 20,  # the request for the end offset waits behind a fetch
         })
-        partitions = self.consumer.list_topics(TOPIC).topics[TOPIC].partitions
+        partitions = retry(lambda: self.consumer.list_topics(TOPIC, 5)).topics[TOPIC].partitions
         self.partition = murmur2(self.key, len(partitions))
         self.consumer.assign([TopicPartition(TOPIC, self.partition, 0)])
 
     def end_offset(self) -> int:
         partition = TopicPartition(TOPIC, self.partition)
-        while True:
-            try:
-                return int(self.consumer.get_watermark_offsets(partition, timeout=2)[1])
-            except KafkaException as exception:  # as during a leader change
-                print(exception, file=sys.stderr)
+        return int(retry(lambda: self.consumer.get_watermark_offsets(partition, timeout=2))[1])
 
     def read(self) -> None:
         """Applies the payments that have been booked so far."""
@@ -89,11 +99,15 @@ class Account:
             self.try_to_book(payment_id, cents)
 
 
+def topic_settings(servers: str) -> Any:
+    admin = AdminClient({"bootstrap.servers": servers})
+    topic = ConfigResource("topic", TOPIC)
+    return admin.describe_configs([topic], request_timeout=5)[topic].result()
+
+
 def require_conditions(servers: str) -> None:
     """A topic without the setting would ignore the header."""
-    admin = AdminClient({"bootstrap.servers": servers})
-    (described,) = admin.describe_configs([ConfigResource("topic", TOPIC)]).values()
-    setting = described.result().get("append.conditions")
+    setting = retry(lambda: topic_settings(servers)).get("append.conditions")
     if setting is None or setting.value != "required":
         sys.exit(f"The topic {TOPIC} needs append.conditions=required.")
 
