@@ -12,6 +12,7 @@
 #include "net/wire/frame.h"
 #include "auth/sasl.h"
 #include "schema/apis.h"
+#include "schema/policies.h"
 
 static void slot_deliver(struct request *rq, struct wire_writer *frame,
                          const char *why);
@@ -209,9 +210,18 @@ static void produce_begun(struct slot *s)
     }
 }
 
+/* As in Kafka, a read sees the effect of the connection's earlier requests, and
+ * is not older than their responses. Reads of one API may run side by side. */
+static bool must_follow(const struct slot *s)
+{
+    return api_only_reads(s->rq.api_key) &&
+           s->prev->rq.api_key != s->rq.api_key;
+}
+
 static bool may_begin(const struct connection *c, const struct slot *s)
 {
-    if ((s != c->slots && s->prev->rq.in_pieces) || window_is_full(c)) {
+    if ((s != c->slots && s->prev->rq.in_pieces) || window_is_full(c) ||
+        (c->n_begun > 0 && must_follow(s))) {
         return false;
     }
     if (c->no_more || c->muted || c->n_begun >= LIMIT_REQUESTS_IN_FLIGHT ||
