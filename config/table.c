@@ -977,7 +977,8 @@ const struct config_key config_broker_table[] = {
         "Default of the topics' retention.bytes."),
     STATIC("log.retention.check.interval.ms", LONG, "300000", 1, INT64_MAX,
         NULL,
-        "Interval between retention checks, capped at 5 seconds."),
+        "Interval between retention checks, capped at 5 seconds. Records that "
+        "arrive older than retention.ms stay for the whole interval."),
     STATIC("log.retention.hours", INT, "168", -1, INT32_MAX, NULL,
         "Retention time in hours, unless log.retention.minutes or "
         "log.retention.ms is set."),

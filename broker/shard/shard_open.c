@@ -248,6 +248,7 @@ enum err shard_open(struct broker_shard *s)
         .space = data_dir(b->dirs, 0)->space,
         .lent_bytes_max = memory_lent_max(c),
         .retention_check_ms = interval_ms(c, "log.retention.check.interval.ms"),
+        .retention_min_ms = interval_ms(c, "log.retention.check.interval.ms"),
         .io = data_dir(b->dirs, 0)->io,
         .scrub_interval_ms =
             (uint64_t)broker_config_int(c, "log.scrub.interval.ms"),

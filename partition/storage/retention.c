@@ -408,12 +408,25 @@ static int64_t local_time(const struct partition *p, const struct segment *s)
     return time > env_wall_ms(p->env) + CLOCK_TOLERANCE_MS ? 0 : time;
 }
 
+/* Records that are already too old when they arrive stay for one of Kafka's
+ * check intervals, so that consumers can read them. Others are not affected. */
+static bool is_newly_written(const struct partition *p, const struct segment *s,
+                             int64_t retention_ms)
+{
+    int64_t stay_ms = p->shard->options.retention_min_ms;
+    stay_ms = stay_ms < retention_ms ? stay_ms : retention_ms;
+    return stay_ms > 0 && s->written_ms > 0 &&
+           s->written_ms <= env_wall_ms(p->env) + CLOCK_TOLERANCE_MS &&
+           expiry_age_ms(env_expiry_time(p->env), s->written_ms) <= stay_ms;
+}
+
 static bool segment_expired(const struct partition *p, const struct segment *s,
                             struct retention_limits limits)
 {
     int64_t time = limits.local ? local_time(p, s) : segment_time(s);
     return limits.ms >= 0 && time >= 0 &&
-           expiry_age_ms(env_expiry_time(p->env), time) > limits.ms;
+           expiry_age_ms(env_expiry_time(p->env), time) > limits.ms &&
+           (limits.local || !is_newly_written(p, s, limits.ms));
 }
 
 bool retention_covers(const struct partition *p, const struct segment *s)

@@ -1,5 +1,6 @@
 """Unusual requests that get the same response as from Kafka, and the limits of that."""
 
+import contextlib
 import os
 import struct
 from pathlib import Path
@@ -8,6 +9,7 @@ import pytest
 from harness import comes_to, free_ports
 from members import TOLERATE_STALLS, Members
 from release import release
+from suite_wire import batch
 from wire_client import NOT_COORDINATOR, WireClient
 
 NOT_LEADER_OR_FOLLOWER, INVALID_CONFIG, LOG_DIR_NOT_FOUND = 6, 40, 57
@@ -217,3 +219,62 @@ def test_follower_serves_a_consumer_that_names_the_leader_epoch(start_cluster):
     assert fetch(11, epoch - 1)["error_code"] == FENCED_LEADER_EPOCH
     assert fetch(11, -1)["error_code"] == NOT_LEADER_OR_FOLLOWER
     assert fetch(10, epoch)["error_code"] == NOT_LEADER_OR_FOLLOWER
+
+
+def pipelined(client, *requests):
+    """Sends all requests before it reads a response."""
+    with contextlib.closing(client.connect()) as connection:
+        for request in requests:
+            connection.send(*request)
+        for api, version, _ in requests:
+            yield connection.receive(api, version)
+
+
+def end_request(topic):
+    partitions = [{"partition_index": 0, "timestamp": -1}]
+    return "list_offsets", 1, {"topics": [{"name": topic, "partitions": partitions}]}
+
+
+def listed_end(response):
+    return response["topics"][0]["partitions"][0]["offset"]
+
+
+def test_end_offset_is_not_older_than_the_response_before_it(cluster, client):
+    """Java's consumer would take it for the high watermark, and report a negative lag."""
+    cluster.call("topic create polled -p 1")
+    wanted = [{"topic": "polled", "partitions": [{"partition": 0, "partition_max_bytes": 1000}]}]
+    fetch = {"replica_id": -1, "max_wait_ms": 50000, "min_bytes": 1, "topics": wanted}
+    responses = pipelined(client, end_request("polled"), ("fetch", 4, fetch), end_request("polled"))
+    assert listed_end(next(responses)) == 0
+    cluster.call("produce polled", stdin=b"a\n")
+    assert next(responses)["responses"][0]["partitions"][0]["high_watermark"] == 1
+    assert listed_end(next(responses)) == 1
+
+
+def test_reads_see_the_earlier_writes_of_their_connection(client):
+    topic = {"name": "piped", "num_partitions": 1, "replication_factor": 1}
+    _, described = pipelined(
+        client,
+        ("create_topics", 5, {"topics": [topic], "timeout_ms": 30000}),
+        ("metadata", 9, {"topics": [{"name": "piped"}], "allow_auto_topic_creation": False}),
+    )
+    assert described["topics"][0]["error_code"] == 0
+    data = [{"name": "piped", "partition_data": [{"index": 0, "records": batch(b"a")}]}]
+    produce = ("produce", 3, {"acks": -1, "timeout_ms": 30000, "topic_data": data})
+    responses = list(pipelined(client, *[produce, end_request("piped")] * 5))
+    assert [listed_end(response) for response in responses[1::2]] == [1, 2, 3, 4, 5]
+
+
+def test_records_that_arrive_too_old_can_still_be_read(cluster):
+    """Applications replay old data, and tests of Kafka Streams use timestamps near 0."""
+
+    def write_old_record(topic, options=""):
+        cluster.call(f"topic create {topic} -p 1 {options}")
+        cluster.call(f"produce {topic} --timestamp 10", stdin=b"old\n")
+
+    write_old_record("replayed")
+    # Retention has looked at every partition once it has emptied two later topics in turn.
+    for topic in "brief", "briefer":
+        write_old_record(topic, "-c retention.ms=1000")
+        comes_to(lambda t=topic: cluster.partitions(t)[0]["start"], lambda start: start == 1, 60)
+    assert cluster.call("consume replayed -e") == b"old\n"
