@@ -2,13 +2,14 @@
 #   make check       before each commit
 #   make test        before a pull request
 #   make test-ci     the rest of what CI runs
+#   make test-release every part, with fewer seeds and shorter soaks; resumes too
 #   make test-all    everything, at full size; resumes after an interruption
 #   make test-status the parts of test-all that have not passed on this commit
 #   make test-list   the parts; PART=name,name runs only those, PART=kind one kind
 #   make unit [ONLY=wal] [CASE=name]      one unit test program, or one of its cases
 #   make integration [ONLY=expression]    pytest's -k
-.PHONY: check test test-ci test-all test-list test-status check-programs test-programs \
-  all-programs test-packages all-packages unit unit-quick unit-slow integration
+.PHONY: check test test-ci test-release test-all test-list test-status check-programs \
+  test-programs all-programs test-packages all-packages unit unit-quick unit-slow integration
 SUBMAKE := $(MAKE) --no-print-directory -s -j$$(nproc)
 TEST_PYTHON := $(B)/venv/bin/python
 RUN_TIER = exec $(TEST_PYTHON) tests/tiers/run_tier.py $@ --build $(B) --parts "$(PART)"
@@ -24,8 +25,8 @@ test: deps
 	@./make/deps.sh $(PACKAGES_FAST_LINKER) kcat
 	+@$(SUBMAKE) $(if $(PART),all-packages all-programs,test-packages test-programs)
 	@$(RUN_TIER)
-test-ci test-all: deps
-	@$(if $(and $(filter test-all,$@),$(WHOLE_KINDS)),$(REQUIRE_MICROMAMBA))
+test-ci test-release test-all: deps
+	@$(if $(and $(filter-out test-ci,$@),$(WHOLE_KINDS)),$(REQUIRE_MICROMAMBA))
 	@./make/deps.sh $(PACKAGES_FAST_LINKER)
 	+@$(SUBMAKE) all-packages all-programs
 	@$(RUN_TIER)

@@ -110,3 +110,31 @@ def test_every_conformance_suite_and_release_is_in_a_part():
     within_security = {"logins", "operators", "first-users", "deeds"}
     assert named | within_security == set(conformance.ON_ONE + conformance.FOREIGN)
     assert re.findall(r"--from (\S+)", commands) == list(RELEASES)
+
+
+def test_a_release_runs_every_part_and_a_sample_of_kafkas_tests():
+    omitted = set(parts_of(Tier.ALL)) - set(parts_of(Tier.RELEASE))
+    assert [part.name for part in omitted] == ["kafka-tests"]
+    assert select(Tier.RELEASE, ["kafka-tests-sample"])[0] in parts_of(Tier.RELEASE)
+
+
+def test_a_release_leaves_out_no_slow_test():
+    """A part may skip the slow tests only if it does so at its full size too."""
+    for part in parts_of(Tier.RELEASE):
+        for omission in "not slow", "no-regressions":
+            if omission in part.command_in(Tier.RELEASE):
+                assert omission in part.command_in(Tier.ALL), part.name
+
+
+def test_parts_with_one_lock_take_turns():
+    first, second, other = select(Tier.ALL, ["image-test", "compose-test", "helm-changes"])
+    assert not run_tier.can_start(second, [first])
+    assert run_tier.can_start(other, [first])
+
+
+def test_no_part_starts_if_what_one_needs_fails_to_build(tmp_path):
+    command = f"touch {tmp_path}/ran"
+    part = Part("p", Tier.TEST, Kind.CLUSTER, "", command, needs="no-such-target")
+    with pytest.raises(SystemExit, match="no-such-target"):
+        run_tier.Run(Tier.TEST, str(tmp_path)).run([part])
+    assert not (tmp_path / "ran").exists()

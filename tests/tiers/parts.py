@@ -1,15 +1,16 @@
 """Every part of the test suite, and the first tier that runs it.
 
 `make test` runs the parts of TEST, and `make test-ci` those of CI. `make test-all` runs both and
-those of ALL, each at its full size. `make check` runs QUICK. Within one kind, parts start in the
-order of this table, so the long ones come first. `make test-all` starts with the stalest.
+those of ALL, each at its full size. `make test-release` runs the same parts with fewer seeds and
+shorter soaks. `make check` runs QUICK. Within one kind, parts start in the order of this table, so
+the long ones come first. `make test-all` starts with the stalest.
 
 In a command, {make} and {python} are the programs to call, {build} is the build folder and
 {port} is the first of 1,500 ports that no other running part uses.
 """
 
 import os
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import Enum
 
 
@@ -17,6 +18,7 @@ class Tier(Enum):
     CHECK = "check"
     TEST = "test"
     CI = "test-ci"
+    RELEASE = "test-release"
     ALL = "test-all"
 
 
@@ -35,10 +37,17 @@ class Part:
     what: str
     command: str
     full: str = ""  # the command in `make test-all`, if that does more
+    release: str = ""  # the command in `make test-release`, if it differs
     root: bool = False  # needs namespaces, mounts or Docker
+    lock: str = ""  # parts with the same lock take turns
+    needs: str = ""  # a make target that is built before any part starts
+
+    def command_in(self, tier: Tier) -> str:
+        return {Tier.ALL: self.full, Tier.RELEASE: self.release}.get(tier) or self.command
 
 
-CHECK, TEST, CI, ALL = Tier
+CHECK, TEST, CI, RELEASE, ALL = Tier
+WHOLE_TIERS = (RELEASE, ALL)  # these run every part, and can be resumed
 COMPUTE, CLUSTER, ALONE, BENCHMARK = Kind
 
 SEEDS = "{python} tests/sim/seeds.py {build}/sim_main 1 "
@@ -68,6 +77,11 @@ def suite(name: str, tier: Tier, what: str, kind: Kind = CLUSTER, sets: str = ""
     return Part(name, tier, kind, what, command + " --short", command)
 
 
+def whole(part: Part) -> Part:
+    """A part whose usual command omits scenarios, so that a release needs the full one."""
+    return replace(part, release=part.full)
+
+
 def upgrade(number: int, version: str) -> Part:
     command = f"{UPGRADE} --from {version}"
     what = f"rolling upgrade from release {version} under load, rollback, finalization"
@@ -80,15 +94,24 @@ def slow(name: str, what: str, command: str, *ignored: str, kind: Kind = CLUSTER
     return Part(f"slow-{name}", ALL, kind, f"the slow tests of {what}", command)
 
 
-def target(name: str, kind: Kind, what: str, more: str = "", root: bool = False) -> Part:
-    """A make target of the same name that only `make test-all` runs."""
-    return Part(name, ALL, kind, what, f"{{make}} {name} {more}".strip(), root=root)
+def target(name: str, kind: Kind, what: str, more: str = "", root: bool = False,
+           release: str = "", lock: str = "") -> Part:  # fmt: skip
+    """A make target of the same name that CI leaves out. `release` replaces `more`."""
+    command, smaller = (f"{{make}} {name} {variables}".strip() for variables in (more, release))
+    return Part(name, ALL, kind, what, command, release=release and smaller, root=root, lock=lock)
 
 
-def fault(name: str, script: str, what: str, root: bool = False) -> Part:
+def with_image(name: str, what: str, goal: str = "", lock: str = "docker") -> Part:
+    """A test of the container image. Building it replaces the program that other parts run."""
+    command = f"{{make}} --old-file=image-archive {goal or name}"
+    return Part(name, ALL, CLUSTER, what, command, root=True, lock=lock, needs="image-archive")
+
+
+def fault(name: str, script: str, what: str, root: bool = False, release: str = "") -> Part:
     """A script of tests/fault that compares a time or a size with a limit."""
     command = f"python3 tests/fault/{script} --build {{build}}"
-    return Part(name, ALL, BENCHMARK, what, command, root=root)
+    smaller = release and f"{command} {release}"
+    return Part(name, ALL, BENCHMARK, what, command, release=smaller, root=root)
 
 
 # fmt: off
@@ -146,7 +169,7 @@ PARTS = [
     Part("sim-tier", CI, COMPUTE, "one-minute seeds with a faulty bucket and a copied cluster",
          "{make} sim-tier N=24", "{make} sim-tier N=400"),
     Part("sim-long", CI, COMPUTE, "long seeds of whole brokers",
-         SEEDS + "6 no-regressions", "{make} sim-ci"),
+         SEEDS + "6 no-regressions", "{make} sim-ci", release=SEEDS + "6"),
     Part("crash-points", CI, COMPUTE, "the store recovered after a crash at a file operation",
          "{make} crash-points N=6600", "{make} crash-points"),
 
@@ -157,11 +180,11 @@ PARTS = [
          FEATURES + " -m 'not slow'"),
     Part("integration", CI, CLUSTER, "the other pytest tests of tests/integration",
          INTEGRATION + " -m 'not slow'"),
-    Part("transparency", CI, CLUSTER, "what brokers do on their own changes nothing for clients",
-         PYTEST + "/transparency -m 'not slow'", PYTEST + "/transparency"),
+    whole(Part("transparency", CI, CLUSTER, "the brokers' own work changes nothing for clients",
+               PYTEST + "/transparency -m 'not slow'", PYTEST + "/transparency")),
     suite("security", CI, "TLS, SASL, ACLs, audit, first users"),
-    suite("commands", CI, "our subcommands, invalid configurations, `flotilla dev`",
-          sets="verbs,starts,dev"),
+    whole(suite("commands", CI, "our subcommands, invalid configurations, `flotilla dev`",
+                sets="verbs,starts,dev")),
     suite("membership", CI, "drains, plans and metadata voters",
           sets="drain,plans,reasons,voters"),
     upgrade(1, "0.1"),
@@ -170,8 +193,8 @@ PARTS = [
     upgrade(4, "0.4.0"),
     upgrade(5, "0.5.0"),
     upgrade(6, "0.6.0"),
-    Part("console", CI, CLUSTER, "the web console in headless Chromium",
-         PYTEST + "/console -m 'not slow'", PYTEST + "/console"),
+    whole(Part("console", CI, CLUSTER, "the web console in headless Chromium",
+               PYTEST + "/console -m 'not slow'", PYTEST + "/console")),
     suite("transactions", CI, "exactly-once workers in Python and Java"),
     suite("java", CI, "Kafka's Java clients and tools"),
     Part("kafka-tests-sample", CI, CLUSTER, "a sample of Apache Kafka's own integration tests",
@@ -206,6 +229,13 @@ PARTS = [
     Part("false-failover", CI, ALONE, "with default timeouts, load and short pauses move no leader",
          "{python} -m pytest -q --build {build} tests/fault/test_false_failover.py"),
 
+    *(with_image(f"helm-{name}", f"the Helm chart on a Kubernetes node: {name}",
+                 f"helm-test SUITE={name}", lock="kubernetes")
+      for name in ("lifecycle", "changes", "recovery")),
+    with_image("image-test", "containers killed and recreated", "image-test PATIENCE=3"),
+    with_image("compose-test", "the manual's steps on the secured Compose file"),
+    with_image("kubernetes-test", "the Kubernetes manifest"),
+    with_image("testcontainers", "Testcontainers' Kafka modules"),
     *(slow(name, f"tests/integration/{name}", f"{PYTEST}/{name}", LANGUAGES)
       for name in LONG_FOLDERS),
     slow("features", "the other subfolders of tests/integration", FEATURES,
@@ -234,7 +264,7 @@ PARTS = [
     Part("chaos-tier-txn", ALL, CLUSTER, "tiered topics under a transactional workload",
          "{make} jepsen WORKLOAD=txn TIME=90 PACE=fast RATE=30"
          " NEMESIS=kill,power,partition,replace,store ARGS='--clients 2 --tier'", root=True),
-    suite("librdkafka", ALL, "librdkafka's own tests"),
+    whole(suite("librdkafka", ALL, "librdkafka's own tests")),
     suite("librdkafka-consumer", ALL, "librdkafka's group tests with KIP-848"),
     suite("librdkafka-secure", ALL, "librdkafka's security tests"),
     Part("librdkafka-on-kafka", ALL, CLUSTER, "librdkafka's tolerated failures occur on Kafka too",
@@ -267,9 +297,9 @@ PARTS = [
 
     target("mutants", COMPUTE, "the tests detect builds with one defect each"),
     target("planted", COMPUTE, "the simulator alone detects planted defects"),
-    target("asan", COMPUTE, "unit tests under ASan and UBSan, with leak detection"),
+    target("asan", COMPUTE, "unit tests under ASan and UBSan, with leak detection", lock="asan"),
     target("tsan", COMPUTE, "threaded unit tests and real brokers under ThreadSanitizer"),
-    target("sim-hashes", COMPUTE, "gcc, clang and ASan builds simulate the same events"),
+    target("sim-hashes", COMPUTE, "gcc, clang and ASan builds give the same events", lock="asan"),
     Part("fuzz", ALL, COMPUTE, "the saved corpus, then libFuzzer on every decoder",
          f"{{make}} -j1 fuzz-corpus fuzz FUZZ_SEED=1 TIME={FUZZ_SECONDS or 10}"),
     Part("flips", ALL, COMPUTE, "every byte of every kind of file flipped",
@@ -280,40 +310,38 @@ PARTS = [
     target("lint-workflows", COMPUTE, "actionlint on the CI and release workflows"),
     target("schema-check", COMPUTE, "our message schemas equal Kafka's", "KAFKA_VERSION=4.4.0"),
 
-    target("lifecycle", ALONE, "random operations on two clusters against a model", "N=200"),
+    target("lifecycle", ALONE, "random operations on two clusters against a model", "N=200",
+           release="N=24"),
     target("dist-test", ALONE, "the artifacts of a release; needs a clean clone", root=True),
     target("deb-test", ALONE, "the Debian package under systemd", root=True),
     target("distro-test", ALONE, "the README in fresh Debian 12 and 13 systems", root=True),
-    target("image-test", ALONE, "containers killed and recreated", "PATIENCE=3", root=True),
-    target("compose-test", ALONE, "the manual's steps on the secured Compose file", root=True),
     target("portable-test", ALONE, "glibc 2.34, and bills of materials with Syft", root=True),
-    target("kubernetes-test", ALONE, "the Kubernetes manifest", root=True),
-    target("helm-test", ALONE, "the Helm chart on a Kubernetes node", root=True),
-    target("testcontainers", ALONE, "Testcontainers' Kafka modules", root=True),
 
     suite("first-record", ALL, "time from start to the first record", BENCHMARK),
     suite("response-times", ALL, "commands end soon when denied, or a broker hangs", BENCHMARK),
-    suite("logins", ALL, "every SASL mechanism; failed logins delay no other client", BENCHMARK),
-    suite("monitoring", ALL, "lag and readiness; scrapes delay no producer", BENCHMARK),
-    suite("quotas", ALL, "rates under client quotas", BENCHMARK),
+    whole(suite("logins", ALL, "every SASL mechanism; failed logins delay no client", BENCHMARK)),
+    whole(suite("monitoring", ALL, "lag and readiness; scrapes delay no producer", BENCHMARK)),
+    whole(suite("quotas", ALL, "rates under client quotas", BENCHMARK)),
     suite("moves-under-load", ALL, "replica moves under full load", BENCHMARK, sets="laden"),
     Part("kill-test", ALL, BENCHMARK, "kill -9 under load: no loss, and the failover time",
          "{make} kill-test ROUNDS=2 PATIENCE=3", "{make} kill-test"),
     target("stop-test", BENCHMARK, "brokers stop within three seconds under load"),
     fault("hang-test", "hang.py", "a hanging disk delays only its partitions", root=True),
     target("tier-test", BENCHMARK, "10 GiB through 1 GiB disks to S3; times of recovery and start",
-           root=True),
+           root=True, release="MIB=1024"),
     Part("rehearsal-timed", ALL, BENCHMARK, "maintenance on half-loaded disks: no long wait",
          REHEARSAL, root=True),
     Part("rehearsal-wide-timed", ALL, BENCHMARK, "the same with 3,000 partitions and 3,000 IOPS",
          REHEARSAL + " --wide", root=True),
     Part("overload-timed", ALL, BENCHMARK, "ten minutes at twice the volumes' rate", OVERLOAD,
-         root=True),
+         release=OVERLOAD + " --seconds 60", root=True),
     fault("crowds", "crowds.py", "600 requests of any API at once do not hold the event loop"),
     fault("turn-test", "turns.py", "no request holds the event loop for long"),
-    fault("memory-test", "memory.py", "resident memory stays within the stated bound"),
+    fault("memory-test", "memory.py", "resident memory stays within the stated bound",
+          release="--time 15"),
     fault("soak", "soak.py --binary {build}/flotilla",
-          "30 minutes of churn in 512 MiB: flat memory, no stall, no loss", root=True),
+          "30 minutes of churn in 512 MiB: flat memory, no stall, no loss", root=True,
+          release="--time 720"),
 ]
 # fmt: on
 
@@ -321,8 +349,9 @@ PARTS = [
 def parts_of(tier: Tier) -> list[Part]:
     if tier is CHECK:
         return [part for part in PARTS if part.name in QUICK]
-    tiers = (TEST, CI, ALL) if tier is ALL else (tier,)
-    return [part for part in PARTS if part.tier in tiers]
+    tiers = (TEST, CI, ALL) if tier in WHOLE_TIERS else (tier,)
+    omitted = "kafka-tests" if tier is RELEASE else None  # its sample runs instead
+    return [part for part in PARTS if part.tier in tiers and part.name != omitted]
 
 
 def select(tier: Tier, names: list[str]) -> list[Part]:

@@ -5,8 +5,8 @@ Parts that compute run beside parts that wait for real brokers. The output of ea
 to BUILD/test-logs/NAME.log, and is printed if the part fails. The last line is
 "N passed, N failed". If the variable CI is set, a test that pytest skips counts as failed.
 
-`test-all` resumes: it leaves out the parts that have passed on the same sources (progress.py),
-unless they are named. `status` prints which parts have not.
+`test-all` and `test-release` resume: they leave out the parts that have passed on the same sources
+(progress.py), unless they are named. `status` prints which parts of `test-all` have not.
 """
 
 import argparse
@@ -20,7 +20,7 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
-from parts import PARTS, SKIPPED, Kind, Part, Tier, parts_of, select
+from parts import PARTS, SKIPPED, WHOLE_TIERS, Kind, Part, Tier, parts_of, select
 from progress import Attempt, Progress, duration
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -29,7 +29,8 @@ CLUSTER_LANES = min(CORES + 1, 8)
 FIRST_PORT = int(os.environ.get("FLOTILLA_TEST_PORT", 10000))
 PORTS_PER_LANE = 1500
 # These limits only end a part that hangs.
-HANG_SECONDS = {Tier.CHECK: 900, Tier.TEST: 2700, Tier.CI: 2700, Tier.ALL: 4 * 3600}
+HANG_SECONDS = {Tier.CHECK: 900, Tier.TEST: 2700, Tier.CI: 2700}
+HANG_SECONDS |= dict.fromkeys(WHOLE_TIERS, 4 * 3600)
 STOP_SECONDS = 10
 EXCLUSIVE = (Kind.ALONE, Kind.BENCHMARK)
 # Simulated disks and brokers allocate and free much memory. These settings avoid most of the
@@ -88,6 +89,9 @@ def prepare_child(kind: Kind) -> None:
         signal.signal(number, signal.SIG_DFL)
     if kind is Kind.COMPUTE:
         os.nice(10)
+        # Linux may divide the processors between sessions first, and each part is a session.
+        with contextlib.suppress(OSError):
+            Path("/proc/self/autogroup").write_text("10")
 
 
 def environment(part: Part, port: str) -> dict[str, str]:
@@ -155,18 +159,20 @@ class Job:
 def can_start(part: Part, running: list[Part]) -> bool:
     if part.kind in EXCLUSIVE or any(p.kind in EXCLUSIVE for p in running):
         return not running
+    if part.lock and any(p.lock == part.lock for p in running):
+        return False
     lanes = 1 if part.kind is Kind.COMPUTE else CLUSTER_LANES
     return sum(p.kind is part.kind for p in running) < lanes
 
 
-def progress_of(build: str) -> Progress:
-    return Progress(ROOT / build / "test-logs/test-all", ROOT)
+def progress_of(build: str, tier: Tier = Tier.ALL) -> Progress:
+    return Progress(ROOT / build / "test-logs" / tier.value, ROOT)
 
 
 class Run:
     def __init__(self, tier: Tier, build: str) -> None:
         self.tier, self.build = tier, build
-        self.progress = progress_of(build) if tier is Tier.ALL else None
+        self.progress = progress_of(build, tier) if tier in WHOLE_TIERS else None
         self.logs = ROOT / build / "test-logs"
         self.jobs: list[Job] = []
         self.results: list[Result] = []
@@ -175,6 +181,17 @@ class Run:
     def log(self, part: Part) -> Path:
         return self.logs / f"{part.name}.log"
 
+    def make(self, jobs: int) -> str:
+        return f"make --no-print-directory -s -j{jobs} B={self.build}"
+
+    def prepare(self, parts: list[Part]) -> None:
+        """Builds what the parts need. Exits if that fails, so that none tests an older build."""
+        runnable = [part for part in parts if part.needs and (not part.root or os.geteuid() == 0)]
+        for goal, part in {part.needs: part for part in runnable}.items():
+            env = environment(part, str(FIRST_PORT))
+            if subprocess.call(f"{self.make(CORES)} {goal}", shell=True, cwd=ROOT, env=env):
+                sys.exit(f"`make {goal}` failed, and the part {part.name} needs it.")
+
     def start(self, part: Part) -> None:
         if part.root and os.geteuid() != 0:
             # CI must not pass without these parts.
@@ -182,10 +199,9 @@ class Run:
             self.log(part).write_text("This part needs root.\n")
             self.finish(Result(part, failed=int(in_ci), skipped=int(not in_ci)))
             return
-        command = part.full if part.full and self.tier is Tier.ALL else part.command
-        jobs = CORES if part.kind is Kind.COMPUTE else 1
+        command = part.command_in(self.tier)
         command = command.format(
-            make=f"make --no-print-directory -s -j{jobs} B={self.build}",
+            make=self.make(CORES if part.kind is Kind.COMPUTE else 1),
             python=sys.executable,
             build=self.build,
             port="{port}",
@@ -196,7 +212,8 @@ class Run:
     def finish(self, result: Result) -> None:
         self.results.append(result)
         word = "FAIL" if result.failed else "ok  " if result.passed else "skip"
-        note = f"{result.seconds:.0f} s" if result.seconds else "needs root"
+        times = f"{result.seconds:.0f} s, CPU {result.cpu_seconds:.0f} s"
+        note = times if result.seconds else "needs root"
         if result.seconds and result.skipped:
             note += f"; {result.skipped} skipped, see {self.log(result.part)}"
         if self.progress and self.progress.revision:
@@ -221,15 +238,16 @@ class Run:
                 remaining.append(part)
         if self.results:
             print(f"Resuming: {len(self.results)} of {len(parts)} parts have passed.", flush=True)
-        return self.progress.stalest_first(remaining)
+        return self.progress.stalest_first(remaining) if self.tier is Tier.ALL else remaining
 
     def show_progress(self) -> None:
         if self.progress:
-            print("\n".join(self.progress.summary(parts_of(Tier.ALL))))
+            print("\n".join(self.progress.summary(parts_of(self.tier))))
             print(f"This run took {duration(time.monotonic() - self.started)}.")
 
     def run(self, parts: list[Part]) -> None:
         self.logs.mkdir(parents=True, exist_ok=True)
+        self.prepare(parts)
         waiting = list(parts)
         try:
             while waiting or self.jobs:
