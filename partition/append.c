@@ -501,6 +501,7 @@ static enum err propose(struct partition *p, struct partition_produce *req)
         req->log_append_time_ms = append_time;
         p->traffic.records_in += (uint64_t)(p->log.end.v - base.v);
         p->traffic.bytes_in += size;
+        retention_appended(p, req->verdict.max_timestamp);
         conditions_appended(p, req);
         validate_release(req); /* the log has a copy */
     }

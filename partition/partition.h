@@ -102,8 +102,8 @@ struct partition_shard_options {
     /* Longest time between two looks for segments to delete or to compact, and
      * for producers to forget; 0: as usual, which is never exceeded. */
     uint32_t retention_check_ms;
-    /* How long a segment stays after its last write, whatever its timestamps
-     * are, unless retention.ms is shorter. */
+    /* How long records stay that had expired before they arrived, unless
+     * retention.ms is shorter. */
     uint32_t retention_min_ms;
     /* Why a partition takes no records of clients, though it can: a sentence.
      * NULL: it does. Itself NULL: all do, always. */

@@ -408,15 +408,26 @@ static int64_t local_time(const struct partition *p, const struct segment *s)
     return time > env_wall_ms(p->env) + CLOCK_TOLERANCE_MS ? 0 : time;
 }
 
-/* Records that are already too old when they arrive stay for one of Kafka's
- * check intervals, so that consumers can read them. Others are not affected. */
-static bool is_newly_written(const struct partition *p, const struct segment *s,
-                             int64_t retention_ms)
+void retention_appended(struct partition *p, int64_t max_timestamp)
 {
+    if (p->config.retention_ms >= 0 && max_timestamp >= 0 &&
+        p->config.timestamp_type != TIMESTAMP_APPEND &&
+        expiry_age_ms(env_expiry_time(p->env), max_timestamp) >
+            p->config.retention_ms) {
+        p->retention.expired_batch_ms = env_now_ms(p->env);
+    }
+}
+
+/* Records that are already too old when they arrive stay for one of Kafka's
+ * check intervals, so that consumers can read them. */
+static bool has_late_arrivals(const struct partition *p,
+                              const struct segment *s, int64_t retention_ms)
+{
+    uint64_t arrived_ms = p->retention.expired_batch_ms;
     int64_t stay_ms = p->shard->options.retention_min_ms;
     stay_ms = stay_ms < retention_ms ? stay_ms : retention_ms;
-    return stay_ms > 0 && s->written_ms > 0 &&
-           s->written_ms <= env_wall_ms(p->env) + CLOCK_TOLERANCE_MS &&
+    return arrived_ms > 0 &&
+           env_now_ms(p->env) - arrived_ms < (uint64_t)stay_ms &&
            expiry_age_ms(env_expiry_time(p->env), s->written_ms) <= stay_ms;
 }
 
@@ -426,7 +437,7 @@ static bool segment_expired(const struct partition *p, const struct segment *s,
     int64_t time = limits.local ? local_time(p, s) : segment_time(s);
     return limits.ms >= 0 && time >= 0 &&
            expiry_age_ms(env_expiry_time(p->env), time) > limits.ms &&
-           (limits.local || !is_newly_written(p, s, limits.ms));
+           (limits.local || !has_late_arrivals(p, s, limits.ms));
 }
 
 bool retention_covers(const struct partition *p, const struct segment *s)

@@ -16,6 +16,8 @@
 struct retention {
     struct partition_link deletes;      /* waiting to be applied, by index */
     struct partition_link deletes_done; /* waiting for their callback */
+    /* When a producer last sent a batch that had already expired; 0: never. */
+    uint64_t expired_batch_ms;
     /* Producers that are idle since before this time are being expired. 0: none
      * are. */
     uint64_t forget_before_ms;
@@ -37,6 +39,9 @@ void retention_stop_shard(struct partition_shard *shard);
 void retention_soon(struct partition_shard *shard);
 /* Makes the current retention round skip a partition that leaves the shard. */
 void retention_skip(struct partition *p);
+
+/* The leader has appended a producer's batch. */
+void retention_appended(struct partition *p, int64_t max_timestamp);
 
 /* Applies a committed control entry. */
 void control_apply(struct partition *p, const uint8_t *payload, uint32_t size);
