@@ -127,7 +127,7 @@ def test_a_release_leaves_out_no_slow_test():
 
 
 def test_parts_with_one_lock_take_turns():
-    first, second, other = select(Tier.ALL, ["image-test", "compose-test", "helm-changes"])
+    first, second, other = select(Tier.ALL, ["helm-changes", "helm-recovery", "security"])
     assert not run_tier.can_start(second, [first])
     assert run_tier.can_start(other, [first])
 

@@ -101,10 +101,10 @@ def target(name: str, kind: Kind, what: str, more: str = "", root: bool = False,
     return Part(name, ALL, kind, what, command, release=release and smaller, root=root, lock=lock)
 
 
-def with_image(name: str, what: str, goal: str = "", lock: str = "docker") -> Part:
+def with_image(name: str, kind: Kind, what: str, goal: str = "", lock: str = "") -> Part:
     """A test of the container image. Building it replaces the program that other parts run."""
     command = f"{{make}} --old-file=image-archive {goal or name}"
-    return Part(name, ALL, CLUSTER, what, command, root=True, lock=lock, needs="image-archive")
+    return Part(name, ALL, kind, what, command, root=True, lock=lock, needs="image-archive")
 
 
 def fault(name: str, script: str, what: str, root: bool = False, release: str = "") -> Part:
@@ -229,13 +229,9 @@ PARTS = [
     Part("false-failover", CI, ALONE, "with default timeouts, load and short pauses move no leader",
          "{python} -m pytest -q --build {build} tests/fault/test_false_failover.py"),
 
-    *(with_image(f"helm-{name}", f"the Helm chart on a Kubernetes node: {name}",
+    *(with_image(f"helm-{name}", CLUSTER, f"the Helm chart on a Kubernetes node: {name}",
                  f"helm-test SUITE={name}", lock="kubernetes")
       for name in ("lifecycle", "changes", "recovery")),
-    with_image("image-test", "containers killed and recreated", "image-test PATIENCE=3"),
-    with_image("compose-test", "the manual's steps on the secured Compose file"),
-    with_image("kubernetes-test", "the Kubernetes manifest"),
-    with_image("testcontainers", "Testcontainers' Kafka modules"),
     *(slow(name, f"tests/integration/{name}", f"{PYTEST}/{name}", LANGUAGES)
       for name in LONG_FOLDERS),
     slow("features", "the other subfolders of tests/integration", FEATURES,
@@ -316,6 +312,11 @@ PARTS = [
     target("deb-test", ALONE, "the Debian package under systemd", root=True),
     target("distro-test", ALONE, "the README in fresh Debian 12 and 13 systems", root=True),
     target("portable-test", ALONE, "glibc 2.34, and bills of materials with Syft", root=True),
+    # These publish the default ports, some of which other parts' brokers open too.
+    with_image("image-test", ALONE, "containers killed and recreated", "image-test PATIENCE=3"),
+    with_image("compose-test", ALONE, "the manual's steps on the secured Compose file"),
+    with_image("kubernetes-test", ALONE, "the Kubernetes manifest"),
+    with_image("testcontainers", ALONE, "Testcontainers' Kafka modules"),
 
     suite("first-record", ALL, "time from start to the first record", BENCHMARK),
     suite("response-times", ALL, "commands end soon when denied, or a broker hangs", BENCHMARK),
@@ -327,20 +328,20 @@ PARTS = [
          "{make} kill-test ROUNDS=2 PATIENCE=3", "{make} kill-test"),
     target("stop-test", BENCHMARK, "brokers stop within three seconds under load"),
     fault("hang-test", "hang.py", "a hanging disk delays only its partitions", root=True),
-    target("tier-test", BENCHMARK, "10 GiB through 1 GiB disks to S3; times of recovery and start",
+    target("tier-test", BENCHMARK, "a history through small disks to S3; times of recovery",
            root=True, release="MIB=1024"),
     Part("rehearsal-timed", ALL, BENCHMARK, "maintenance on half-loaded disks: no long wait",
          REHEARSAL, root=True),
     Part("rehearsal-wide-timed", ALL, BENCHMARK, "the same with 3,000 partitions and 3,000 IOPS",
          REHEARSAL + " --wide", root=True),
-    Part("overload-timed", ALL, BENCHMARK, "ten minutes at twice the volumes' rate", OVERLOAD,
+    Part("overload-timed", ALL, BENCHMARK, "sustained load at twice the volumes' rate", OVERLOAD,
          release=OVERLOAD + " --seconds 60", root=True),
     fault("crowds", "crowds.py", "600 requests of any API at once do not hold the event loop"),
     fault("turn-test", "turns.py", "no request holds the event loop for long"),
     fault("memory-test", "memory.py", "resident memory stays within the stated bound",
           release="--time 15"),
     fault("soak", "soak.py --binary {build}/flotilla",
-          "30 minutes of churn in 512 MiB: flat memory, no stall, no loss", root=True,
+          "long churn in 512 MiB: flat memory, no stall, no loss", root=True,
           release="--time 720"),
 ]
 # fmt: on
