@@ -77,11 +77,13 @@ $(B)/libflotilla.a: $(LIB_OBJ) $(GEN_OBJ)
 	$(Q)ar rcs $@ $^
 
 # The image's bill of materials comes from the link map, so `make image` sets RELINK.
+# Running tests may start the program meanwhile, so it is replaced in one step.
 RELINK :=
 $(B)/flotilla: $(TOOL_OBJ) $(B)/libflotilla.a $(RAFT_A) $(RELINK)
 	@echo "  LINK $@"
-	$(Q)$(CC) $(CFLAGS_ALL) -o $@ $(TOOL_OBJ) $(B)/libflotilla.a $(LIBS) \
+	$(Q)$(CC) $(CFLAGS_ALL) -o $@.new $(TOOL_OBJ) $(B)/libflotilla.a $(LIBS) \
 	  $(if $(RELINK),-Xlinker -Map=$@.map)
+	@mv $@.new $@
 
 # Each tests/unit/FOLDER/test_x.c is a program of its own, $(B)/unit/test_x,
 # linked with the library and with the simulator's environment.

@@ -252,7 +252,7 @@ def run(tree, check, cpu_max):
     with tempfile.TemporaryFile() as out:
         p = subprocess.Popen(command, cwd=tree, env=env, stdout=out,
                              stderr=subprocess.STDOUT, preexec_fn=limit,
-                             start_new_session=True)
+                             process_group=0)
         deadline = time.monotonic() + wall_max
         while True:
             pid, status, usage = os.wait4(p.pid, os.WNOHANG)

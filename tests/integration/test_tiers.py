@@ -104,6 +104,22 @@ def test_a_benchmark_runs_alone():
     assert not run_tier.can_start(cluster, [benchmark])
 
 
+def test_only_computing_runs_beside_a_part_with_fixed_ports():
+    image, deb, asan, tsan, security, soak = select(
+        Tier.ALL, ["image-test", "deb-test", "asan", "tsan", "security", "soak"]
+    )
+    assert run_tier.can_start(image, [asan]) and run_tier.can_start(asan, [image])
+    for first, second in (image, deb), (image, security), (asan, tsan), (asan, soak):
+        assert not run_tier.can_start(first, [second])
+        assert not run_tier.can_start(second, [first])
+
+
+def test_exclusive_parts_come_last_because_no_later_part_overtakes_them():
+    kinds = [part.kind for part in PARTS]
+    last = [kind for kind in run_tier.EXCLUSIVE for _ in range(kinds.count(kind))]
+    assert kinds[-len(last) :] == last
+
+
 def test_every_conformance_suite_and_release_is_in_a_part():
     commands = " ".join(part.command for part in PARTS)
     named = set(",".join(re.findall(r"--set (\S+)", commands)).split(","))

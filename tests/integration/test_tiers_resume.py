@@ -152,9 +152,10 @@ def test_later_parts_do_not_overtake_one_that_needs_the_whole_machine(project):
 
 
 def test_a_release_run_resumes_but_does_not_count_as_full_size(project):
-    project.define(a="true", b="false")
+    in_turns = {"b": Kind.BENCHMARK}
+    project.define(in_turns, a="true", b="false")
     assert project.run("test-release") == (1, ["a", "b"])
-    project.define(a="true", b="true")
+    project.define(in_turns, a="true", b="true")
     assert project.run("test-release") == (0, ["b"])
     assert f"2 of 2 parts have passed on {project.git('rev-parse', 'HEAD')[:12]}" in project.output
     assert project.run("test-all") == (0, ["a", "b"])

@@ -23,9 +23,9 @@ class Tier(Enum):
 
 
 class Kind(Enum):
-    COMPUTE = "compute"  # never waits, and mostly uses all cores; one at a time, at low priority
+    COMPUTE = "compute"  # never waits, and mostly uses all cores; runs at low priority
     CLUSTER = "cluster"  # real brokers that mostly wait; several at a time
-    ALONE = "alone"  # needs fixed ports or the whole machine
+    ALONE = "alone"  # needs fixed ports, or builds a package; only computing runs beside it
     BENCHMARK = "benchmark"  # compares a time with a limit, so it needs an idle machine
 
 
@@ -173,6 +173,9 @@ PARTS = [
     Part("crash-points", CI, COMPUTE, "the store recovered after a crash at a file operation",
          "{make} crash-points N=6600", "{make} crash-points"),
 
+    *(with_image(f"helm-{name}", CLUSTER, f"the Helm chart on a Kubernetes node: {name}",
+                 f"helm-test SUITE={name}", lock="kubernetes")
+      for name in ("lifecycle", "changes", "recovery")),
     Part("chaos", TEST, CLUSTER, "faults on real processes, judged by the history checker",
          f"{{make}} jepsen TIME={CHAOS_SECONDS or 90}",
          f"{{make}} jepsen TIME={CHAOS_SECONDS or 180}", root=True),
@@ -226,18 +229,11 @@ PARTS = [
          "{make} sanitized-build && ASAN_OPTIONS=detect_leaks=0 {python} -m pytest -q"
          " --build={build}/sanitized tests/integration/test_quick_start.py"
          " tests/integration/links/test_link_settings.py -m 'not slow'"),
-    Part("false-failover", CI, ALONE, "with default timeouts, load and short pauses move no leader",
-         "{python} -m pytest -q --build {build} tests/fault/test_false_failover.py"),
 
-    *(with_image(f"helm-{name}", CLUSTER, f"the Helm chart on a Kubernetes node: {name}",
-                 f"helm-test SUITE={name}", lock="kubernetes")
-      for name in ("lifecycle", "changes", "recovery")),
     *(slow(name, f"tests/integration/{name}", f"{PYTEST}/{name}", LANGUAGES)
       for name in LONG_FOLDERS),
     slow("features", "the other subfolders of tests/integration", FEATURES,
          *(f"tests/integration/{name}" for name in LONG_FOLDERS)),
-    slow("chaos-command", "`flotilla chaos`, which must find bugs within a time limit",
-         "{python} -m pytest -q --build {build} " + CHAOS_COMMAND, kind=BENCHMARK),
     slow("integration", "the other files of tests/integration",
          PYTEST + " --ignore-glob 'tests/integration/*/*'", CHAOS_COMMAND),
     Part("integration-shards", ALL, CLUSTER, "the tests of `integration` with 1 to 16 shards",
@@ -318,7 +314,11 @@ PARTS = [
     with_image("kubernetes-test", ALONE, "the Kubernetes manifest"),
     with_image("testcontainers", ALONE, "Testcontainers' Kafka modules"),
 
+    Part("false-failover", CI, BENCHMARK, "at default timeouts, load and pauses move no leader",
+         "{python} -m pytest -q --build {build} tests/fault/test_false_failover.py"),
     suite("first-record", ALL, "time from start to the first record", BENCHMARK),
+    slow("chaos-command", "`flotilla chaos`, which must find bugs within a time limit",
+         "{python} -m pytest -q --build {build} " + CHAOS_COMMAND, kind=BENCHMARK),
     suite("response-times", ALL, "commands end soon when denied, or a broker hangs", BENCHMARK),
     whole(suite("logins", ALL, "every SASL mechanism; failed logins delay no client", BENCHMARK)),
     whole(suite("monitoring", ALL, "lag and readiness; scrapes delay no producer", BENCHMARK)),

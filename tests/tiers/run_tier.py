@@ -25,7 +25,10 @@ from progress import Attempt, Progress, duration
 
 ROOT = Path(__file__).resolve().parents[2]
 CORES = len(os.sched_getaffinity(0))
-CLUSTER_LANES = min(CORES + 1, 8)
+# How many parts of a kind run at a time. The parts that a release adds wait more than those of
+# CI, or compute on one core.
+LANES = {Kind.COMPUTE: 1, Kind.CLUSTER: min(CORES + 1, 8)}
+RELEASE_LANES = {Kind.COMPUTE: 2, Kind.CLUSTER: min(CORES + 3, 8)}
 FIRST_PORT = int(os.environ.get("FLOTILLA_TEST_PORT", 10000))
 PORTS_PER_LANE = 1500
 # These limits only end a part that hangs.
@@ -156,13 +159,16 @@ class Job:
         self.process.wait()
 
 
-def can_start(part: Part, running: list[Part]) -> bool:
-    if part.kind in EXCLUSIVE or any(p.kind in EXCLUSIVE for p in running):
-        return not running
-    if part.lock and any(p.lock == part.lock for p in running):
+def can_overlap(a: Part, b: Part) -> bool:
+    if a.lock and a.lock == b.lock:
         return False
-    lanes = 1 if part.kind is Kind.COMPUTE else CLUSTER_LANES
-    return sum(p.kind is part.kind for p in running) < lanes
+    kinds = {a.kind, b.kind}
+    return kinds.isdisjoint(EXCLUSIVE) or kinds == {Kind.ALONE, Kind.COMPUTE}
+
+
+def can_start(part: Part, running: list[Part], lanes: dict[Kind, int] = LANES) -> bool:
+    same_kind = sum(other.kind is part.kind for other in running)
+    return same_kind < lanes.get(part.kind, 1) and all(can_overlap(part, p) for p in running)
 
 
 def progress_of(build: str, tier: Tier = Tier.ALL) -> Progress:
@@ -173,6 +179,7 @@ class Run:
     def __init__(self, tier: Tier, build: str) -> None:
         self.tier, self.build = tier, build
         self.progress = progress_of(build, tier) if tier in WHOLE_TIERS else None
+        self.lanes = RELEASE_LANES if tier is Tier.RELEASE else LANES
         self.logs = ROOT / build / "test-logs"
         self.jobs: list[Job] = []
         self.results: list[Result] = []
@@ -206,7 +213,9 @@ class Run:
             build=self.build,
             port="{port}",
         )
-        lane = min(set(range(len(self.jobs) + 1)) - {job.lane for job in self.jobs})
+        # Computing takes the first lanes, so a part that runs alone has the ports of all others.
+        first = 0 if part.kind is Kind.COMPUTE else self.lanes[Kind.COMPUTE]
+        lane = min(set(range(first, first + len(self.jobs) + 1)) - {job.lane for job in self.jobs})
         self.jobs.append(Job(part, command, lane, self.log(part)))
 
     def finish(self, result: Result) -> None:
@@ -252,7 +261,7 @@ class Run:
         try:
             while waiting or self.jobs:
                 for part in list(waiting):
-                    if can_start(part, [job.part for job in self.jobs]):
+                    if can_start(part, [job.part for job in self.jobs], self.lanes):
                         waiting.remove(part)
                         self.start(part)
                     elif part.kind in EXCLUSIVE:

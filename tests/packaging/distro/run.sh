@@ -24,6 +24,7 @@ mirror=$(apt-get indextargets --no-release-info --format '$(REPO_URI)' 'Created-
     grep -m 1 '/debian/$')
 # The network is shared with this machine, where the usual ports may be taken.
 dev_options='--ephemeral --port 29392 -D admin.listener=127.0.0.1:29382'
+test_port=22000
 passed=0 failed=0
 
 step() {
@@ -79,7 +80,7 @@ for system in "$@"; do
     cp tests/packaging/distro/serve.sh "$root/srv" && chmod 777 "$root/srv"
     step "make run serves a record" inside "$user" \
         "cd flotilla && /srv/serve.sh build/flotilla make run ARGS='$dev_options'" || continue
-    step "make check" inside "$user" "cd flotilla && make check"
+    step "make check" inside "$user" "cd flotilla && FLOTILLA_TEST_PORT=$test_port make check"
     step "make deb" inside "$user" "cd flotilla && make deb && cp build/flotilla_*.deb /srv" &&
         step "the package installs and serves a record" install_package
 done
