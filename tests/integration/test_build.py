@@ -132,7 +132,7 @@ def test_flags_from_the_environment_are_used(tmp_path):
     done = make(tmp_path, "-n", CFLAGS="-O3", CPPFLAGS="-DMINE", LDFLAGS="-L/mine")
     lines = done.stdout.splitlines()
     (compiled,) = [line for line in lines if " -c " in line and "tools/main.c" in line]
-    (linked,) = [line for line in lines if f"-o {tmp_path}/flotilla " in line]
+    (linked,) = [line for line in lines if f"-o {tmp_path}/flotilla.new " in line]
     assert "-DMINE" in compiled
     assert compiled.index("-O2") < compiled.index("-O3")
     assert linked.index("-L/mine") < linked.index("-lssl")
@@ -322,7 +322,8 @@ def test_only_test_programs_link_the_library_with_asserts(tmp_path):
     programs = {"flotilla": False, "sim_main": True, "unit/test_guard": True}
     lines = make(tmp_path, "-n", *(f"{tmp_path}/{name}" for name in programs)).stdout.splitlines()
     for name, asserts in programs.items():
-        (linked,) = [line for line in lines if f"-o {tmp_path}/{name} " in line]
+        outputs = f"-o {tmp_path}/{name} ", f"-o {tmp_path}/{name}.new "
+        (linked,) = [line for line in lines if any(output in line for output in outputs)]
         assert linked.count("libraft.a") == 1
         assert ("asserts/libraft.a" in linked) == asserts
 
