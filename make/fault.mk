@@ -1,10 +1,11 @@
 # `make mutants [ONLY=part of a name,...] [MATRIX=1 [KINDS=unit,crash,sim,chaos,real]
 # [MUTANT_ARGS=...]]`: builds with one defect each, and what kills them first, or
 # with MATRIX which kinds of checks do, within a budget each; fails if one survives.
-# WRITE=1 records the results in tests/fault/mutants.md. Uses ccache where it is installed.
+# WRITE=1 records the results in tests/fault/mutants.md.
 ONLY ?=
 .PHONY: mutants
 mutants: deps
+	@./make/deps.sh ccache
 	@$(MAKE) --no-print-directory $(B)/venv/.requirements
 	@PATH="/usr/lib/ccache:$$PATH" $(TEST_PYTHON) tests/fault/mutants.py $(if $(ONLY),--only $(ONLY)) \
 	  $(if $(WRITE),--update-page) \

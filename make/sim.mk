@@ -92,4 +92,5 @@ sim-hashes: $(B)/sim_main
 # Defects that the simulator alone must find (tests/fault/planted.txt).
 .PHONY: planted
 planted:
+	@./make/deps.sh ccache
 	@PATH="/usr/lib/ccache:$$PATH" python3 tests/fault/planted.py $(ONLY)

@@ -6,7 +6,7 @@
 #   make test-all    everything, at full size; resumes after an interruption
 #   make test-status the parts of test-all that have not passed on this commit
 #   make test-list   the parts; PART=name,name runs only those, PART=kind one kind
-#   make unit [ONLY=wal] [CASE=name]      one unit test program, or one of its cases
+#   make unit [ONLY=wal] [CASE=name] [TEST=name]   one unit test program, case or test
 #   make integration [ONLY=expression]    pytest's -k
 .PHONY: check test test-ci test-release test-all test-list test-status check-programs \
   test-programs all-programs test-packages all-packages unit unit-quick unit-slow integration
@@ -75,7 +75,8 @@ unit: $(or $(UNIT_CHOSEN:%=$(B)/unit/test_%),$(UNIT_SLOW) $(UNIT_QUICK))
 unit-quick: $(UNIT_QUICK)
 unit-slow: $(UNIT_SLOW)
 unit unit-quick unit-slow:
-	@$(if $(CASE),CK_RUN_CASE=$(CASE)) ./tests/unit/run.sh $^
+	@$(if $(CASE),CK_RUN_CASE=$(CASE)) $(if $(TEST),FLOTILLA_UNIT_TEST=$(TEST)) \
+	  ./tests/unit/run.sh $^
 
 integration: deps
 	+@$(SUBMAKE) $(B)/venv/.requirements all $(B)/jepsen-check $(B)/store-shell \
@@ -104,6 +105,7 @@ HAVE_MOLD = $(shell $(CC) -fuse-ld=mold -Wl,--version >/dev/null 2>&1 && echo ye
 FAST_LINKER = $(if $(HAVE_MOLD),-fuse-ld=mold)
 $(B)/unit/%: private SYSTEM_LIBS += $(FAST_LINKER)
 $(B)/unit/%: private TEST_LIBS += -Wl,--wrap=_mark_point # support/mark_point.c
+$(B)/unit/%: private TEST_LIBS += -Wl,--wrap=_tcase_add_test # support/one_test.c
 $(B)/unit/test_file_jobs: private TEST_LIBS += -Wl,--wrap=env_work_submit
 $(B)/unit/test_removed_segments: private TEST_LIBS += -Wl,--wrap=env_work_submit \
   -Wl,--wrap=env_disk_read_submit

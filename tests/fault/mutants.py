@@ -5,7 +5,8 @@ chaos. Prints `killed NAME by CHECK in S s: how` or `survived NAME`, then
 `K of M killed`; fails when one survives that is not marked as equivalent,
 and when a defect cannot be planted any more.
 
-As a rule the cheapest check goes first and the first kill ends it; with
+The test that mutants.md names for a defect goes first. If it passes, the defect's
+checks run, the cheapest first, and the first kill ends it; with
 --matrix each kind of check has its say within a fixed budget (BUDGET), and
 --write FILE keeps the table. Seconds are those of the processor, so that load
 does not change them.
@@ -16,6 +17,7 @@ found is kept there too (results.json), by defect, check and commit: one that
 was ended goes on where it was, and --since COMMIT takes over what was found at
 an earlier commit, which the table then tells."""
 import argparse
+import copy
 import hashlib
 import json
 import os
@@ -190,7 +192,7 @@ def programs_of(check):
         return ["build/flotilla", "build/jepsen-worker", "build/jepsen-check",
                 "build/jepsen-nosync.so"]
     return ["build/unit/" + ("test_crash_points" if kind == "crash"
-                             else check)]
+                             else check.partition(":")[0])]
 
 
 def command_of(check, port):
@@ -213,6 +215,8 @@ def command_of(check, port):
                 "--only", n], env
     if name == "crash":
         env["N"] = n
+    elif n:
+        env["FLOTILLA_UNIT_TEST"] = n
     return [programs_of(check)[0]], env
 
 
@@ -413,11 +417,32 @@ def table(mutants):
         "%d of %d" % (sum(v.killed() for v in vs), len(vs)) for vs in tried)
 
 
-def update_page(mutants):
-    """Replaces the rows of these defects in the table that ends mutants.md."""
+def read_page() -> tuple[str, dict[str, str]]:
+    """The text of mutants.md before the rows of its table, and each defect's row."""
     with open(PAGE) as f:
         text, head, rest = f.read().partition(PAGE_TABLE)
-    rows = {row.split()[1]: row for row in rest.splitlines()}
+    return text + head, {row.split()[1]: row for row in rest.splitlines()}
+
+
+def with_recorded_checks(mutants: list[Mutant]) -> list[Mutant]:
+    """Copies whose only check is the one in mutants.md, narrowed to its failing unit test."""
+    rows = read_page()[1]
+    copies = []
+    for mutant in mutants:
+        cells = [cell.strip(" `") for cell in rows.get(mutant.name, "").split("|")]
+        if len(cells) < 4 or cells[2] not in mutant.checks:
+            continue
+        check, failure = cells[2:4]
+        if kind_of(check) == "unit" and failure.startswith("test_"):
+            check += ":" + failure
+        copies.append(copy.copy(mutant))
+        copies[-1].checks, copies[-1].verdicts = [check], {}
+    return copies
+
+
+def update_page(mutants):
+    """Replaces the rows of these defects in the table that ends mutants.md."""
+    text, rows = read_page()
     for m in mutants:
         v = next((v for v in m.verdicts.values() if v.killed()), None)
         how = v and (v.how.replace("|", "/") or
@@ -425,7 +450,7 @@ def update_page(mutants):
         rows[m.name] = "| %s | %s |" % (
             m.name, "%s | `%s`" % (v.check, how) if v else "**survived** |")
     with open(PAGE, "w") as f:
-        f.write(text + head + "".join(
+        f.write(text + "".join(
             rows[d.name] + "\n" for d in defects_read(LIST) if d.name in rows))
 
 
@@ -439,6 +464,32 @@ def work(jobs, tree, baseline, args, lines):
         line = try_mutant(m, tree, baseline, args)
         lines.append((m, line))
         print("%s [%.0f s]" % (line, time.monotonic() - begun), flush=True)
+
+
+def try_all(chosen: list[Mutant], trees: list[str], baseline: Baseline,
+            args: argparse.Namespace) -> list[tuple[Mutant, str]]:
+    """Runs the checks without a defect, then with each. Returns what was printed for each."""
+    checks = sorted({c for m in chosen for k in args.kinds
+                     for c in (m.checks_of(k) if args.matrix else m.checks)})
+    parts = [threading.Thread(target=baseline.measure,
+                              args=(t, checks[i::args.jobs]))
+             for i, t in enumerate(trees)]
+    for t in parts:
+        t.start()
+    for t in parts:
+        t.join()
+    if baseline.wrong is not None:
+        sys.exit(baseline.wrong)
+    jobs, lines = queue.Queue(), []
+    for m in chosen:
+        jobs.put(m)
+    workers = [threading.Thread(target=work, args=(jobs, t, baseline, args,
+                                                   lines)) for t in trees]
+    for t in workers:
+        t.start()
+    for t in workers:
+        t.join()
+    return lines
 
 
 def main():
@@ -467,26 +518,15 @@ def main():
     args.results = Results(os.path.join(COPIES, "results.json"),
                            [commit_now()] + args.since)
     baseline = Baseline(args.results)
-    checks = sorted({c for m in chosen for k in args.kinds
-                     for c in (m.checks_of(k) if args.matrix else m.checks)})
-    parts = [threading.Thread(target=baseline.measure,
-                              args=(t, checks[i::args.jobs]))
-             for i, t in enumerate(trees)]
-    for t in parts:
-        t.start()
-    for t in parts:
-        t.join()
-    if baseline.wrong is not None:
-        sys.exit(baseline.wrong)
-    jobs, lines = queue.Queue(), []
-    for m in chosen:
-        jobs.put(m)
-    workers = [threading.Thread(target=work, args=(jobs, t, baseline, args,
-                                                   lines)) for t in trees]
-    for t in workers:
-        t.start()
-    for t in workers:
-        t.join()
+    lines = []
+    if not (args.matrix or args.update_page or args.write):
+        tried = try_all(with_recorded_checks(chosen), trees, baseline, args)
+        lines = [(m, line) for m, line in tried if line.startswith("killed")]
+    killed = {m.name for m, _ in lines}
+    remaining = [m for m in chosen if m.name not in killed]
+    if lines and remaining:
+        print("Trying all checks of:", *(m.name for m in remaining), flush=True)
+    lines += try_all(remaining, trees, baseline, args)
     return judge(chosen, lines, baseline, args)
 
 
