@@ -105,7 +105,7 @@ HAVE_MOLD = $(shell $(CC) -fuse-ld=mold -Wl,--version >/dev/null 2>&1 && echo ye
 FAST_LINKER = $(if $(HAVE_MOLD),-fuse-ld=mold)
 $(B)/unit/%: private SYSTEM_LIBS += $(FAST_LINKER)
 $(B)/unit/%: private TEST_LIBS += -Wl,--wrap=_mark_point # support/mark_point.c
-$(B)/unit/%: private TEST_LIBS += -Wl,--wrap=_tcase_add_test # support/one_test.c
+$(B)/unit/%: private TEST_LIBS += -Wl,--wrap=_tcase_add_test # support/runner/one_test.c
 $(B)/unit/test_file_jobs: private TEST_LIBS += -Wl,--wrap=env_work_submit
 $(B)/unit/test_removed_segments: private TEST_LIBS += -Wl,--wrap=env_work_submit \
   -Wl,--wrap=env_disk_read_submit
