@@ -17,15 +17,17 @@
 #define RETURN_TICKS 50
 #define SAY_AGAIN_MS 60000
 #define KEPT_FILE "kept-space"
+#define KEPT_UNKNOWN 1 /* an earlier run may have left the file */
 #define TRIAL_FILE "trial-file"
 
 /* The results of one free space check. The worker thread owns the struct while
  * the check runs. */
 struct disk_look {
     uint64_t total, available;
-    uint64_t kept; /* size of the reserve file; 1: unknown */
+    uint64_t kept; /* size of the reserve file, or KEPT_UNKNOWN */
     bool may_keep;
     bool needed;  /* a write needs the reserved space */
+    bool wholly;  /* and may have the part that is kept for startup */
     bool refuses; /* creating a file fails, although bytes are free */
     enum err status;
     unsigned dir;   /* the index of the directory that is measured */
@@ -76,7 +78,7 @@ struct disk_space {
     atomic_int_fast64_t limit;
     atomic_int_fast64_t margin;
     atomic_bool low; /* set when space runs low, and cleared with hysteresis */
-    atomic_bool ran_out;
+    atomic_bool ran_out, needs_whole_reserve;
     /* The disk's size and free space at the last check. */
     atomic_uint_fast64_t total, available;
     atomic_uint_fast64_t log_bytes; /* of all WALs */
@@ -124,8 +126,8 @@ static uint64_t reserve_of(uint64_t total)
     return bounded(total / LIMIT_DISK_PART, 0, LIMIT_DISK_KEPT_MAX);
 }
 
-/* The part of the reserve that a running broker never releases, because startup
- * needs a few blocks. */
+/* The part of the reserve that a running broker keeps, because startup needs a
+ * few blocks. Only disk_space_ran_out_freeing releases it. */
 static uint64_t startup_reserve_of(uint64_t total)
 {
     return reserve_of(total) / 16;
@@ -248,9 +250,13 @@ static void measure_space(struct disk_space *s)
                     look->available > 2 * disk_space_margin(look->total) &&
                     cannot_create_files(s);
     uint64_t want = reserve_of(look->total);
-    uint64_t least = look->may_keep ? startup_reserve_of(look->total) : 0;
+    uint64_t least =
+        look->may_keep && !look->wholly ? startup_reserve_of(look->total) : 0;
     uint64_t kept = look->kept;
-    if (kept > least && look->needed && look->available < want / 2) {
+    bool releases = look->needed && look->available < want / 2;
+    if (releases && kept == KEPT_UNKNOWN) {
+        look->kept = 0;
+    } else if (releases && kept > least) {
         look->kept = least;
     } else if (look->may_keep && kept < want &&
                look->available >= disk_space_margin(look->total) + 2 * want) {
@@ -321,7 +327,7 @@ static void apply_check(struct disk_space *s)
     if (look->status != ERR_OK) {
         if (s->n_dirs > 1) { /* the others must outlive a lost directory */
             s->look.dir = (look->dir + 1) % s->n_dirs;
-            s->look.kept = 1;
+            s->look.kept = KEPT_UNKNOWN;
         }
         return;
     }
@@ -368,7 +374,8 @@ static void check_begin(struct disk_space *s, bool needed)
     t->most = borrowed_most(t);
     t->changed = false;
     unlock(t);
-    s->look.needed = needed;
+    s->look.wholly = atomic_exchange(&s->needs_whole_reserve, false);
+    s->look.needed = needed || s->look.wholly;
     s->look.taken = atomic_load(&s->taken);
     s->look.owed = (int64_t)s->look.taken;
     for (unsigned i = 0; i < s->n_shards; i++) {
@@ -406,7 +413,7 @@ struct disk_space *disk_space_new(struct env *env, const char *dir,
     pthread_mutex_init(&s->temporary.mutex, NULL);
     s->shards = mem_zalloc(n_shards * sizeof *s->shards);
     s->dirs[s->n_dirs++] = mem_strdup(dir);
-    s->look.kept = 1;
+    s->look.kept = KEPT_UNKNOWN;
     s->look.needed = true;
     measure_space(s);
     apply_check(s);
@@ -540,6 +547,15 @@ void disk_space_ran_out(struct disk_space *space)
     if (space != NULL) {
         atomic_store(&space->ran_out, true);
     }
+}
+
+void disk_space_ran_out_freeing(struct disk_space *space, uint64_t bytes)
+{
+    if (space != NULL &&
+        bytes > startup_reserve_of(atomic_load(&space->total))) {
+        atomic_store(&space->needs_whole_reserve, true);
+    }
+    disk_space_ran_out(space);
 }
 
 uint64_t disk_space_spare(const struct disk_space *space, bool frees)

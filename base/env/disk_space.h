@@ -69,6 +69,9 @@ void disk_space_owed(struct disk_space *space, unsigned shard, uint64_t bytes);
  * file is released only then, because a program that is filling the disk would
  * consume space that was released earlier. */
 void disk_space_ran_out(struct disk_space *space);
+/* The same for a step that cannot be cancelled, and will free `bytes`. It may
+ * also get the blocks that are kept for startup, if it returns more. */
+void disk_space_ran_out_freeing(struct disk_space *space, uint64_t bytes);
 /* How many bytes may be written to segments now. Set `frees` for a write that
  * will free space: such a write may use nearly all the space that is held back
  * from other writes. */

@@ -30,6 +30,7 @@
  */
 #define GATHER_MS 200
 #define ASK_TIMEOUT_MS 5000
+#define STALLED_MS 10000 /* without a write, on a full disk */
 #define ROUNDS_MAX 8 /* manifests of one transfer before it switches anyway */
 #define FETCHES 4    /* ranges of one transfer under way, at most */
 #define RECOVERING_MS 3000 /* after a voter's last write */
@@ -78,6 +79,9 @@ struct transfer {
     uint32_t cost; /* see COST_MIN */
     bool started;  /* it has reached T_FETCH */
     bool told;     /* its start was logged */
+    /* A round has taken it, so a checkpoint may name its files. */
+    bool finishing;
+    uint64_t written_ms; /* time of its last manifest or range */
     enum transfer_state state;
     node_id from;          /* the leader that offers */
     node_id manifest_from; /* who made the manifest */
@@ -433,6 +437,7 @@ static void fetch_stored(struct fetch *f, enum err status)
             raft_host_want_turn(host);
         return;
     }
+    t->written_ms = group_now(g);
     note_progress(t);
     yield_to_smaller(t);
     transfer_step(t);
@@ -671,23 +676,31 @@ static uint64_t bytes_left(const struct transfer *t)
     return left;
 }
 
+static uint64_t bytes_freed(const struct transfer *t)
+{
+    return ops_of(t)->receive_frees == NULL
+               ? 0
+               : ops_of(t)->receive_frees(t->g->sm);
+}
+
 /* A transfer that frees more than it writes may use the space that a full disk
- * holds back for that purpose. Such transfers take turns. */
+ * holds back for that purpose. Such transfers take turns. The others count in
+ * full, because the last check of the disk may have missed their writes. */
 static bool fits_on_disk(const struct transfer *t)
 {
     struct disk_space *space = group_space(t->g);
     const struct transfer *other;
-    uint64_t needed = bytes_left(t);
+    uint64_t needed = bytes_left(t), left, all;
 
     if (disk_space_fits(space, needed))
         return true;
-    if (ops_of(t)->receive_frees == NULL ||
-        ops_of(t)->receive_frees(t->g->sm) < needed)
+    if (bytes_freed(t) < needed)
         return false;
     DL_FOREACH(t->g->host->catchup.receiving, other)
     {
+        group_catchup_progress(other->g, &left, &all);
         if (other != t && other->g->disk == t->g->disk)
-            needed += bytes_left(other);
+            needed += all;
     }
     return needed <= disk_space_spare(space, true);
 }
@@ -769,6 +782,7 @@ static void manifest_arrived(struct transfer *t, const uint8_t *body,
     t->manifest_from = t->from;
     t->given_out = false;
     t->began = true;
+    t->written_ms = group_now(g);
     t->rounds++;
     enum err e = ops_of(t)->receive_begin(
         g->sm, (log_index){index}, (raft_term_t){term},
@@ -909,11 +923,15 @@ static bool is_writing(const struct transfer *t)
                : t->state != T_END && is_working(t);
 }
 
-/* It would wait for room, and its group with it, which could make some. */
+/* It would wait for space, and so would its group, which could free some.
+ * Between its writes it can wait for the WAL, which may need its space. */
 static bool is_stuck(const struct transfer *t)
 {
-    return t->state == T_FETCH &&
-           disk_space_level(group_space(t->g)) == DISK_FULL && !fits_on_disk(t);
+    if (!t->began || disk_space_level(group_space(t->g)) != DISK_FULL)
+        return false;
+    if (t->state == T_FETCH)
+        return !fits_on_disk(t);
+    return !t->finishing && group_now(t->g) - t->written_ms > STALLED_MS;
 }
 
 uint64_t catchup_owed(const struct raft_host *host)
@@ -1113,6 +1131,7 @@ bool catchup_ready(const struct group *g)
 void catchup_settle_begin(struct group *g, struct settle_job *job)
 {
     ASSERT(catchup_ready(g));
+    g->catchup.transfer->finishing = true;
     job->upto.v = g->catchup.transfer->index;
     ops_of(g->catchup.transfer)->receive_finish(g->sm, job);
     ASSERT(job->upto.v == g->catchup.transfer->index);
@@ -1133,6 +1152,8 @@ void catchup_settle_failed(struct group *g, struct settle_job *job)
         transfer_end(t, err_text(job->status));
         return;
     }
+    if (job->status == ERR_NOSPACE)
+        disk_space_ran_out_freeing(group_space(g), bytes_freed(t));
     t->again_ms = group_now(g) + 10 * AGAIN_MS;
     if (ops_of(t)->receive_postponed != NULL)
         ops_of(t)->receive_postponed(g->sm);

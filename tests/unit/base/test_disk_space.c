@@ -172,6 +172,38 @@ TEST(test_disk_space__some_blocks_are_for_a_start)
     ck_assert_int_eq(write_some(), ERR_OK);
 }
 
+/* The start finds too much space to release the reserve, and too little to
+ * create it again. */
+TEST(test_disk_space__releases_the_reserve_of_an_earlier_run)
+{
+    fill(DISK - 2 * PART);
+    sim_node_crash(node, SIM_KILL);
+    file = NULL;
+    sim_node_start(node, boot, NULL);
+    sim_run_for(sim, SIM_MS);
+    fill(DISK - PART);
+    ck_assert_int_eq(write_some(), ERR_NOSPACE);
+    disk_space_ran_out(space);
+    sim_run_for(sim, 500 * SIM_MS);
+    ck_assert_uint_gt(disk_space_spare(space, true), PART / 2);
+    fill(DISK - PART / 16); /* the blocks for a start are kept */
+    ck_assert_int_eq(write_some(), ERR_NOSPACE);
+}
+
+TEST(test_disk_space__the_last_blocks_go_to_a_step_that_frees_more)
+{
+    fill(DISK - PART);
+    disk_space_ran_out(space);
+    sim_run_for(sim, 200 * SIM_MS);
+    fill(DISK - PART / 16);
+    disk_space_ran_out_freeing(space, PART / 16);
+    sim_run_for(sim, SIM_S);
+    ck_assert_int_eq(write_some(), ERR_NOSPACE);
+    disk_space_ran_out_freeing(space, PART);
+    sim_run_for(sim, SIM_S);
+    ck_assert_int_eq(write_some(), ERR_OK);
+}
+
 TEST(test_disk_space__logs_leave_most_to_others)
 {
     uint64_t share = DISK / LIMIT_DISK_LOGS_PART / 2;

@@ -2,6 +2,7 @@
  * way (base/env/disk_space.h, files/space_wait.h). Only one follower has a
  * small disk. */
 #include "base/log/log.h"
+#include "raft/recovery/catchup.h"
 #include "tests/unit/support/cluster_world.h"
 #include "tests/unit/support/runner/test.h"
 
@@ -464,5 +465,143 @@ TEST(test_transfer__a_second_copy_causes_no_purge)
         ck_assert(!disk_space_needs_purge(space()));
     }
     ck_assert(ran_low);
+    end();
+}
+
+/* ---- transfers that free space ------------------------------------------- */
+static uint64_t free_bytes(void)
+{
+    uint64_t total, available;
+    ck_assert_int_eq(
+        env_fs_space(sim_env(small->sim_node, 0), "topics", &total, &available),
+        ERR_OK);
+    return available;
+}
+
+static void use_all_space(void)
+{
+    sim_disk_capacity(small->sim_node, used_bytes());
+}
+
+static void call_resize_reserve(struct env *env, void *arg)
+{
+    (void)arg;
+    ck_assert_int_eq(env_fs_reserve(env, "/kept-space", MIB), ERR_OK);
+}
+
+/* The follower goes down with 24 MiB of each partition. */
+static void crash_with(uint64_t bytes_free)
+{
+    start();
+    fill(120, 100000);
+    if (with_other) {
+        producer_end();
+        swap_partitions();
+        fill(120, 100000);
+    }
+    sim_node_call(small->sim_node, 0, call_resize_reserve, NULL);
+    leave_free(bytes_free);
+    crash(small, SIM_KILL);
+}
+
+/* While the follower is down, 8 MiB replace all that it has. */
+static void replace_records(void)
+{
+    int64_t end = producer.value;
+    ck_assert(produce_until(producer.n + 40, 60));
+    trim(end);
+    sim_run_for(sim, 3 * SIM_S);
+}
+
+static bool has_received_all(void *arg)
+{
+    uint64_t left = 0, all = 0;
+    (void)arg;
+    if (small->p != NULL && small->p->catchup.transfer != NULL) {
+        group_catchup_progress(small->p->group, &left, &all);
+    }
+    return all > 0 && left == 0;
+}
+
+static bool has_released_reserve(void *arg)
+{
+    (void)arg;
+    return free_bytes() > MIB / 2;
+}
+
+static void restart_until_received(uint64_t seed)
+{
+    begin(seed, MIB);
+    crash_with(20 * MIB);
+    replace_records();
+    sim_node_restart(small->sim_node);
+    ck_assert(sim_run_while_not(sim, has_received_all, NULL, SOON));
+}
+
+/* Flushes take the last blocks, and then the released reserve. */
+TEST(test_transfer__switches_when_the_last_blocks_are_gone)
+{
+    restart_until_received(13);
+    use_all_space();
+    ck_assert(sim_run_while_not(sim, has_released_reserve, NULL, SOON));
+    sim_run_for(sim, SIM_S);
+    use_all_space();
+    await(has_caught_up, NULL);
+    sim_run_for(sim, 5 * SIM_S);
+    ck_assert_int_eq(disk_space_level(space()), DISK_ROOM);
+    check_replicas();
+    n_out_of_space = 0;
+    end();
+}
+
+/* A transfer can also wait for the WAL, which may need the space first. */
+TEST(test_transfer__gives_its_space_back_when_it_stalls)
+{
+    restart_until_received(14);
+    for (int i = 1; i < N; i++) {
+        sim_net_cut_both(sim, small->sim_node,
+                         nodes[(small->id + i) % N].sim_node);
+    }
+    use_all_space();
+    sim_run_for(sim, SOON);
+    ck_assert_uint_gt(free_bytes(), 6 * MIB);
+    sim_net_heal_all(sim);
+    leave_free(20 * MIB);
+    check_replicas();
+    n_out_of_space = 0;
+    end();
+}
+
+static bool has_both_partitions(void)
+{
+    return small->p != NULL && has_caught_up(NULL) &&
+           partition_high_watermark(small->other).v == producer.value;
+}
+
+/* The last check of the free space does not show what the first transfer has
+ * written since. */
+TEST(test_transfer__does_not_share_space_with_another, 0, 8)
+{
+    begin(15 + (uint64_t)_i, MIB);
+    with_other = true;
+    crash_with(13 * MIB);
+    int n_batches = producer.n;
+    int64_t n_records = producer.value;
+    replace_records();
+    swap_partitions();
+    while (producer.n > n_batches) {
+        batch_builder_free(&producer.batches[--producer.n]->builder);
+        free(producer.batches[producer.n]);
+    }
+    producer.first = n_batches;
+    producer.value = n_records;
+    replace_records();
+    sim_node_restart(small->sim_node);
+    sim_run_for(sim, SIM_MS);
+    uint64_t until_ns = sim_now_ns(sim) + SOON;
+    while (!has_both_partitions()) {
+        ck_assert(sim_step(sim) && sim_now_ns(sim) < until_ns);
+        ck_assert_uint_gt(free_bytes(), MIB);
+    }
     end();
 }
