@@ -58,8 +58,10 @@ class Recover:
 
     def lose(self):
         """Stopped first, so that the third has all that was acknowledged."""
-        for node in (1, 2, 3):
+        for node in (1, 2):
             self.cluster.end(node, signal.SIGTERM)
+        self.offline("--stop-broker", "--dry-run")  # before its session has expired
+        self.cluster.end(3, signal.SIGTERM)
         for node in (1, 2):
             shutil.rmtree(self.cluster.path(node, "data"))
         for node in (1, 2, 3):

@@ -24,6 +24,9 @@
 
 #define ELECT_VERSION 2
 #define ELECT_UNCLEAN 1
+/* At the default timeouts, a broker reports a lost majority by then. */
+#define LOSS_WAIT_MS 10000
+#define LOSS_POLL_MS 250
 
 /* ---- partitions ---------------------------------------------------------- */
 const struct cli_option partition_recover_options[] = {
@@ -352,6 +355,20 @@ static bool may_stop(const struct cli *cli, const char *data)
             isatty(STDIN_FILENO));
 }
 
+/* `cluster health` advises a recovery as soon as no controller is known, but
+ * the broker reports the loss only when its session has expired. */
+static bool await_controller_loss(const char *data)
+{
+    int64_t end_ms = cli_now_ms() + LOSS_WAIT_MS;
+    while (!local_lacks_controller(data)) {
+        if (cli_now_ms() >= end_ms) {
+            return false;
+        }
+        loop_sleep(LOSS_POLL_MS);
+    }
+    return true;
+}
+
 /* Sets `broker` to the process to stop, or to 0 if none is running. */
 static int check_broker(const struct cli *cli, const char *data, pid_t *broker)
 {
@@ -366,7 +383,7 @@ static int check_broker(const struct cli *cli, const char *data, pid_t *broker)
                         "force-recover --stop-broker`.",
                         data);
     }
-    if (!local_lacks_controller(data)) {
+    if (!await_controller_loss(data)) {
         return cli_fail(cli, EXIT_REFUSED,
                         "The broker on the data directory %s does not report "
                         "the loss of the controller, so it was not stopped. "
