@@ -195,6 +195,7 @@ class Frameworks:
         path = self.put("once", "".join(line + "\n" for line in lines))
         ports = [self.port + 16, self.port + 17]
         workers = {}
+        self.restarted_task = False
         try:
             for port in ports:
                 workers[port] = self.distributed_worker(port)
@@ -203,17 +204,17 @@ class Frameworks:
                     "org.apache.kafka.connect.file.FileStreamSourceConnector",
                 "tasks.max": "1", "file": path, "topic": "connect-once",
                 "batch.size": "10", "exactly.once.support": "required"}})
-            self.committed(LINES // 10)
+            self.await_lines(workers, LINES // 10)
             owner = self.owner(ports[0])
             workers[owner].kill()
             workers.pop(owner).wait()
             at_kill = len(self.committed(0))
             expect(at_kill < LINES, "all was written before the kill")
-            self.committed(at_kill + LINES // 10)
+            self.await_lines(workers, at_kill + LINES // 10)
             self.cluster.end(2)
-            self.committed(at_kill + LINES // 5)
+            self.await_lines(workers, at_kill + LINES // 5)
             self.cluster.restart(2)
-            got = self.committed(LINES)
+            got = self.await_lines(workers, LINES)
         finally:
             for worker in workers.values():
                 worker.kill()
@@ -221,6 +222,21 @@ class Frameworks:
         expect(got == lines[:len(got)], "%d lines, %d different" % (
             len(got), len(set(got))))
         return "%d lines, a worker killed after %d" % (len(got), at_kill)
+
+    def await_lines(self, workers, count):
+        """The Java producer can send EndTxn before a transaction's first batch, if its sender
+        thread is preempted. Kafka rejects that too, and the task fails. One restart is allowed."""
+        try:
+            return self.committed(count)
+        except Failed as failure:
+            port = next(iter(workers))
+            status = str(self.rest(port, "/connectors/once/status"))
+            raced = "InvalidTxnStateException" in status and not self.restarted_task
+            expect(raced, f"{failure}; {status}")
+        print(f"Restarting the task: {status}")
+        self.restarted_task = True
+        self.rest(port, "/connectors/once/restart?includeTasks=true", {})
+        return self.committed(count)
 
     def distributed_worker(self, port, more=""):
         name = "connect-%d" % port
@@ -237,7 +253,7 @@ class Frameworks:
         opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
         request = urllib.request.Request(
             "http://127.0.0.1:%d%s" % (port, path),
-            data=json.dumps(body).encode() if body else None,
+            data=json.dumps(body).encode() if body is not None else None,
             headers={"Content-Type": "application/json"})
         end = time.monotonic() + 120
         while True:
