@@ -115,6 +115,7 @@ class Metrics(Monitoring):
                 check("the compaction backlog", self.compaction)
                 check("a timestamp in the future", self.future_timestamp)
                 check("the age of data that is due for erasure", self.erasure)
+                check("conflicts of conditional append", self.conflicts)
                 check("kept files", self.kept)
                 check("failed logins and an offline directory", self.failures)
                 check("no metric is left out", self.complete)
@@ -589,6 +590,15 @@ class Metrics(Monitoring):
             self.agree(2, lambda: {deadline: 3, age: (since - 3, since + 3)})
         self.agree(2, lambda: {age: (0, 3)})
         self.restart(2)
+
+    def conflicts(self):
+        self.create("conditions", [2])
+        self.tool("config", "set", "-t", "conditions", "append.conditions=optional")
+        write = ("produce", "conditions", "--if-end", "0")
+        self.tool(*write, stdin=b"x\n")
+        self.agree(2, {"flotilla_append_conflicts_total": 0}.copy)
+        self.tool(*write, stdin=b"y\n", status=6)
+        self.agree(2, {"flotilla_append_conflicts_total": 1}.copy)
 
     def kept(self):
         path = self.cluster.path(2, "data/wal-topic-0.00000000.saved")

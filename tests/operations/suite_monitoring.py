@@ -166,9 +166,9 @@ class Monitoring:
                 found[(name, *values)] = float(value)
         return found
 
-    def tool(self, *args, timeout=120, stdin=None):
+    def tool(self, *args, timeout=120, stdin=None, status=0):
         return run([self.cluster.binary, *args, "-b", self.cluster.bootstrap],
-                   timeout, stdin=stdin)
+                   timeout, stdin=stdin, status=status)
 
     @contextlib.contextmanager
     def link(self):

@@ -25,7 +25,7 @@ class Tier(Enum):
 class Kind(Enum):
     COMPUTE = "compute"  # never waits, and mostly uses all cores; runs at low priority
     CLUSTER = "cluster"  # real brokers that mostly wait; several at a time
-    ALONE = "alone"  # needs fixed ports, or builds a package; only computing runs beside it
+    ALONE = "alone"  # needs fixed ports or prompt scheduling; only computing runs beside it
     BENCHMARK = "benchmark"  # compares a time with a limit, so it needs an idle machine
 
 
@@ -57,6 +57,7 @@ FEATURES = (PYTEST + " --ignore tests/integration/console --ignore tests/integra
             " --ignore-glob 'tests/integration/test_*'")
 LANGUAGES = "tests/integration/registry/test_registry_languages.py"
 CHAOS_COMMAND = "tests/integration/test_chaos_command.py"
+READ_CACHE = "tests/integration/test_read_cache.py"
 # The slow tests of each of these folders are a part of their own, so that a run can be resumed.
 LONG_FOLDERS = ("backup", "links", "monitoring", "registry", "tier")
 SUITE = "{python} tests/harness/run.py --build {build} --port {port} --set "
@@ -235,7 +236,8 @@ PARTS = [
     slow("features", "the other subfolders of tests/integration", FEATURES,
          *(f"tests/integration/{name}" for name in LONG_FOLDERS)),
     slow("integration", "the other files of tests/integration",
-         PYTEST + " --ignore-glob 'tests/integration/*/*'", CHAOS_COMMAND),
+         "make/deps.sh btrfs-progs && " + PYTEST + " --ignore-glob 'tests/integration/*/*'",
+         CHAOS_COMMAND, READ_CACHE),
     Part("integration-shards", ALL, CLUSTER, "the tests of `integration` with 1 to 16 shards",
          "VARY_SHARDS=1 " + INTEGRATION + " -m 'not slow'"),
     Part("chaos-gateway", ALL, CLUSTER, "faults while clients use a balancer and gateway listeners",
@@ -258,7 +260,6 @@ PARTS = [
          " NEMESIS=kill,power,partition,replace,store ARGS='--clients 2 --tier'", root=True),
     whole(suite("librdkafka", ALL, "librdkafka's own tests")),
     suite("librdkafka-consumer", ALL, "librdkafka's group tests with KIP-848"),
-    suite("librdkafka-secure", ALL, "librdkafka's security tests"),
     Part("librdkafka-on-kafka", ALL, CLUSTER, "librdkafka's tolerated failures occur on Kafka too",
          "{python} tests/compat/librdkafka_on_kafka.py --build {build} --port {port}"),
     Part("kafka-tests", ALL, CLUSTER, "Apache Kafka's own integration tests", KAFKA_TESTS,
@@ -302,6 +303,8 @@ PARTS = [
     target("lint-workflows", COMPUTE, "actionlint on the CI and release workflows"),
     target("schema-check", COMPUTE, "our message schemas equal Kafka's", "KAFKA_VERSION=4.4.0"),
 
+    # Its test 0097 gets another error code if the client is preempted during a handshake.
+    suite("librdkafka-secure", ALL, "librdkafka's security tests", ALONE),
     target("lifecycle", ALONE, "random operations on two clusters against a model", "N=200",
            release="N=24"),
     target("dist-test", ALONE, "the artifacts of a release; needs a clean clone", root=True),
@@ -319,6 +322,8 @@ PARTS = [
     suite("first-record", ALL, "time from start to the first record", BENCHMARK),
     slow("chaos-command", "`flotilla chaos`, which must find bugs within a time limit",
          "{python} -m pytest -q --build {build} " + CHAOS_COMMAND, kind=BENCHMARK),
+    slow("read-cache", "the page cache, which the writes to a busy disk bypass",
+         "{python} -m pytest -q --build {build} " + READ_CACHE, kind=BENCHMARK),
     suite("response-times", ALL, "commands end soon when denied, or a broker hangs", BENCHMARK),
     whole(suite("logins", ALL, "every SASL mechanism; failed logins delay no client", BENCHMARK)),
     whole(suite("monitoring", ALL, "lag and readiness; scrapes delay no producer", BENCHMARK)),
