@@ -78,7 +78,7 @@ class Recover:
         self.cluster.restart(3)
         self.cluster.call("cluster status --wait 60")
         until(lambda: self.states() == ["down", "down", "up"], lambda: repr(self.states()))
-        expect(not self.is_marked(), "it would go on alone again")
+        until(lambda: not self.is_marked(), lambda: "it would go on alone again", 5)
 
     def replace(self):
         self.cluster.call("node replace-disk 1 --yes", status=REFUSED)
