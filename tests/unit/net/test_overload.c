@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "broker/broker_impl.h"
 #include "broker/shard/shard.h"
+#include "partition/partition_impl.h"
 #include "partition/record/batch.h"
 #include "raft/host/stats.h"
 #include "schema/apis.h"
@@ -384,4 +385,37 @@ TEST(test_overload__scarce_memory_closes_no_connection)
 {
     const struct load load = {1, 2, 12, 200000, 8, 60000, 10};
     overload(&load, "request.memory.bytes=4194304\n");
+}
+
+/* The leader's view of broker 1's replica, in a partition that it follows. */
+static struct group_replica_state first_as_follower(int32_t index)
+{
+    struct group_replica_state states[GROUP_MEMBERS_MAX];
+    int n = group_replicas(replica(leaders[index], index)->group, states);
+    for (int i = 0; i < n; i++) {
+        if (states[i].node == 1) {
+            return states[i];
+        }
+    }
+    ck_abort_msg("broker 1 has no replica");
+}
+
+TEST(test_overload__a_follower_that_waits_for_its_disk_is_in_sync)
+{
+    const struct load light = {
+        .n_shards = 1, .disk_mb_s = 20, .batch_bytes = 1, .timeout_ms = 30000};
+    int32_t index = 0;
+    begin(&light, "");
+    while (leaders[index] == 0) {
+        index++;
+    }
+    leaders_may_move = true;
+    start_load(&light);
+    sim_run_for(sim, 2 * SIM_S);
+    sim_disk_stall(units[0].node, sim_now_ns(sim) + 600 * SIM_S);
+    sim_run_for(sim, 6 * SIM_S);
+    ck_assert(!first_as_follower(index).reachable);
+    ck_assert(first_as_follower(index).caught_up);
+    sim_run_for(sim, 10 * SIM_S);
+    ck_assert(!first_as_follower(index).caught_up);
 }
