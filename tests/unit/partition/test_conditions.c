@@ -208,9 +208,8 @@ TEST(test_conditions__misspelled_name, 0, sizeof names / sizeof *names)
     struct produced *d = batch();
     batch_builder_add(&d->builder, 1000, keys[0], size_of(keys[0]), "", 0, &h,
                       1);
-    send(sealed(d));
-    ck_assert_int_eq(d->req.error, names[_i].is_rejected ? KAFKA_INVALID_REQUEST
-                                                         : KAFKA_NONE);
+    produce(sealed(d),
+            names[_i].is_rejected ? KAFKA_INVALID_REQUEST : KAFKA_NONE);
 }
 
 TEST(test_conditions__misuse)
