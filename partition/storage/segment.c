@@ -968,7 +968,7 @@ static enum err payload_read(struct segment_view *v,
     for (uint64_t i = slot + 1; i < end; i++) {
         uint8_t own[SIDE_SLOT];
         const uint8_t *bytes = own, *piece;
-        uint32_t size, back;
+        uint32_t size = 0, back = 0;
         enum err status = ERR_OK;
         if (i >= c->from && i < c->from + c->count) {
             bytes = c->slots + (i - c->from) * SIDE_SLOT;

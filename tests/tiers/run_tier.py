@@ -159,16 +159,24 @@ class Job:
         self.process.wait()
 
 
-def can_overlap(a: Part, b: Part) -> bool:
+def lanes_of(tier: Tier) -> dict[Kind, int]:
+    return RELEASE_LANES if tier is Tier.RELEASE else LANES
+
+
+def can_overlap(a: Part, b: Part, tier: Tier) -> bool:
     if a.lock and a.lock == b.lock:
         return False
     kinds = {a.kind, b.kind}
+    if kinds == {Kind.BENCHMARK, Kind.COMPUTE}:
+        # Benchmarks leave the cores idle for much of an hour. Their limits stay the same.
+        return tier is Tier.RELEASE
     return kinds.isdisjoint(EXCLUSIVE) or kinds == {Kind.ALONE, Kind.COMPUTE}
 
 
-def can_start(part: Part, running: list[Part], lanes: dict[Kind, int] = LANES) -> bool:
-    same_kind = sum(other.kind is part.kind for other in running)
-    return same_kind < lanes.get(part.kind, 1) and all(can_overlap(part, p) for p in running)
+def can_start(part: Part, running: list[Part], tier: Tier = Tier.ALL) -> bool:
+    if sum(other.kind is part.kind for other in running) >= lanes_of(tier).get(part.kind, 1):
+        return False
+    return all(can_overlap(part, other, tier) for other in running)
 
 
 def progress_of(build: str, tier: Tier = Tier.ALL) -> Progress:
@@ -179,7 +187,6 @@ class Run:
     def __init__(self, tier: Tier, build: str) -> None:
         self.tier, self.build = tier, build
         self.progress = progress_of(build, tier) if tier in WHOLE_TIERS else None
-        self.lanes = RELEASE_LANES if tier is Tier.RELEASE else LANES
         self.logs = ROOT / build / "test-logs"
         self.jobs: list[Job] = []
         self.results: list[Result] = []
@@ -214,7 +221,7 @@ class Run:
             port="{port}",
         )
         # Computing takes the first lanes, so a part that runs alone has the ports of all others.
-        first = 0 if part.kind is Kind.COMPUTE else self.lanes[Kind.COMPUTE]
+        first = 0 if part.kind is Kind.COMPUTE else lanes_of(self.tier)[Kind.COMPUTE]
         lane = min(set(range(first, first + len(self.jobs) + 1)) - {job.lane for job in self.jobs})
         self.jobs.append(Job(part, command, lane, self.log(part)))
 
@@ -261,7 +268,7 @@ class Run:
         try:
             while waiting or self.jobs:
                 for part in list(waiting):
-                    if can_start(part, [job.part for job in self.jobs], self.lanes):
+                    if can_start(part, [job.part for job in self.jobs], self.tier):
                         waiting.remove(part)
                         self.start(part)
                     elif part.kind in EXCLUSIVE:
