@@ -104,6 +104,14 @@ def test_a_benchmark_runs_alone():
     assert not run_tier.can_start(cluster, [benchmark])
 
 
+def test_only_computing_runs_beside_a_benchmark_of_a_release():
+    soak, asan, *others = select(Tier.ALL, ["soak", "asan", "crowds", "deb-test", "security"])
+    assert run_tier.can_start(soak, [asan], Tier.RELEASE)
+    assert run_tier.can_start(asan, [soak], Tier.RELEASE)
+    assert not run_tier.can_start(soak, [asan], Tier.CI)
+    assert not any(run_tier.can_start(other, [soak], Tier.RELEASE) for other in others)
+
+
 def test_only_computing_runs_beside_a_part_with_fixed_ports():
     image, deb, asan, tsan, security, soak = select(
         Tier.ALL, ["image-test", "deb-test", "asan", "tsan", "security", "soak"]
