@@ -110,7 +110,7 @@ def with_image(name: str, kind: Kind, what: str, goal: str = "", lock: str = "")
 
 def fault(name: str, script: str, what: str, root: bool = False, release: str = "") -> Part:
     """A script of tests/fault that compares a time or a size with a limit."""
-    command = f"python3 tests/fault/{script} --build {{build}}"
+    command = f"python3 tests/fault/{script} --build {{build}} --port {{port}}"
     smaller = release and f"{command} {release}"
     return Part(name, ALL, BENCHMARK, what, command, release=smaller, root=root)
 
@@ -288,6 +288,7 @@ PARTS = [
     suite("recover", ALL, "forced recovery after the loss of a majority"),
     target("damage-test", CLUSTER, "corrupt files of a real broker are repaired", "ROUNDS=2"),
 
+    target("distro-test", COMPUTE, "the README in fresh Debian 12 and 13 systems", root=True),
     target("mutants", COMPUTE, "the tests detect builds with one defect each"),
     target("planted", COMPUTE, "the simulator alone detects planted defects"),
     target("asan", COMPUTE, "unit tests under ASan and UBSan, with leak detection", lock="asan"),
@@ -309,7 +310,6 @@ PARTS = [
            release="N=24"),
     target("dist-test", ALONE, "the artifacts of a release; needs a clean clone", root=True),
     target("deb-test", ALONE, "the Debian package under systemd", root=True),
-    target("distro-test", ALONE, "the README in fresh Debian 12 and 13 systems", root=True),
     target("portable-test", ALONE, "glibc 2.34, and bills of materials with Syft", root=True),
     # These publish the default ports, some of which other parts' brokers open too.
     with_image("image-test", ALONE, "containers killed and recreated", "image-test PATIENCE=3"),
