@@ -132,9 +132,9 @@ class Overload:
         moved = sum(a != b for a, b in zip(epochs, self.leader_epochs(), strict=True))
         row = (f"{rate:.1f} MB/s; the light producer waited up to {longest:.1f} s,"
                f" and {p999:.1f} s at the 99.9th percentile;"
-               f" {moved} leaders moved; {self.cluster.demotions()} demotions")
+               f" {moved} leaders moved; {len(self.cluster.demotions())} demotions")
         expect(self.args.short or (rate >= 0.9 * self.maximum and longest <= LIGHT_LIMIT_S and
-                                   moved == self.cluster.demotions() == 0), row)
+                                   moved == 0 and not self.cluster.demotions()), row)
         return row
 
     def recovery(self):

@@ -77,7 +77,8 @@ class Flotilla(Members):
                    for node in self.ports)
 
     def demotions(self):
-        return self.whole_log().count("demoted=yes")
+        """The log lines that report one. Each broker that sees a demotion logs it."""
+        return {line for line in self.whole_log().splitlines() if "demoted=yes" in line}
 
 
 class Kafka(KafkaPeer):
@@ -132,4 +133,4 @@ class Kafka(KafkaPeer):
                    for folder in self.machines.folders.values())
 
     def demotions(self):
-        return 0
+        return set()

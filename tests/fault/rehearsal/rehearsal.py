@@ -348,12 +348,13 @@ def measure(step, cluster, size, clients, disks):
     demotions = cluster.demotions() - demotions
     row = (f"{ended - working:.0f} s; disk {disks.busiest(working, ended):.0%} busy;"
            f" produce p99 {produced[len(produced) * 99 // 100]:.0f} ms;"
-           f" longest wait {longest.ms:.0f} ms ({longest.kind}); {demotions} demotions;"
+           f" longest wait {longest.ms:.0f} ms ({longest.kind}); {len(demotions)} demotions;"
            f" errors: {dict(errors) or 'none'}")
     row += f"; longest reconnect delay {reconnect_ms:.0f} ms" if size.quiet_topics else ""
     row += f"; {remark}" if remark else ""
     expect(not errors, row)
-    expect(not size.timed or (longest.ms <= WAIT_LIMIT_MS and demotions == 0), row)
+    expect(not size.timed or (longest.ms <= WAIT_LIMIT_MS and not demotions),
+           "\n".join([row, *sorted(demotions)]))
     return row
 
 
