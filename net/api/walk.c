@@ -6,6 +6,9 @@
 #include "net/quota/throttle.h"
 #include "raft/limits.h"
 
+/* Partitions of a response that take one step to complete and encode. */
+#define PARTS_PER_STEP 4
+
 static void run_piece(struct api_walk *walk)
 {
     ASSERT(request_is_active(walk->rq) && !env_timer_running(&walk->timer));
@@ -71,4 +74,31 @@ void api_walk_begin(struct api_walk *walk, struct request *rq,
     walk->done = done;
     env_timer_init(rq->shard->env, &walk->timer, next_piece, walk);
     run_piece(walk);
+}
+
+static void finish_now(struct env_timer *timer)
+{
+    struct api_walk *walk = timer->arg;
+    work_budget_spend(walk->rq->env, (size_t)walk->n_parts / PARTS_PER_STEP);
+    walk->done(walk);
+}
+
+void api_walk_finish(struct api_walk *walk, int n_parts,
+                     void (*finish)(struct api_walk *walk))
+{
+    struct request *rq = walk->rq;
+    ASSERT(request_is_active(rq) && rq->n_tasks == 0 && !rq->in_pieces);
+    ASSERT(!env_timer_running(&walk->timer));
+    if (n_parts <= LIMIT_TINY_STEPS) {
+        finish(walk);
+        return;
+    }
+    walk->n_parts = n_parts;
+    walk->done = finish;
+    env_timer_init(rq->env, &walk->timer, finish_now, walk);
+    if (work_budget_is_spent(rq->env)) {
+        env_timer_start(&walk->timer, 0);
+    } else {
+        finish_now(&walk->timer);
+    }
 }

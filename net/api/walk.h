@@ -22,6 +22,7 @@ struct api_walk {
      * last one. The step must then read the metadata again. */
     bool fresh;
     struct env_timer timer; /* private */
+    int n_parts;            /* private */
 };
 
 /* Initializes and starts `walk`, which must live as long as the request. May
@@ -29,6 +30,11 @@ struct api_walk {
 void api_walk_begin(struct api_walk *walk, struct request *rq,
                     int (*step)(struct api_walk *walk),
                     void (*done)(struct api_walk *walk));
+/* For a request whose walk is over, and whose `n_parts` partitions have now all
+ * replied. Many requests can wait for the same commit, so those with long
+ * responses take turns: `finish` runs at once, or in a later iteration. */
+void api_walk_finish(struct api_walk *walk, int n_parts,
+                     void (*finish)(struct api_walk *walk));
 /* Pauses the walk for `ms`. The step must return this function's result. */
 int api_walk_pause(struct api_walk *walk, uint64_t ms);
 /* Whether the response may grow by `more` bytes now (request_may_gather). If

@@ -16,13 +16,19 @@ enum kafka_error partition_api_find(enum kafka_error error,
     return KAFKA_NONE;
 }
 
-static void fan_end(struct partition_fan *fan)
+/* Counts the end of the walk or of a part. True if it was the last. */
+static bool fan_release(struct partition_fan *fan)
 {
     ASSERT(request_is_active(fan->rq) && fan->outstanding > 0);
-    if (--fan->outstanding == 0) {
-        ASSERT(fan->topic == fan->n_topics && fan->rq->n_tasks == 0);
-        fan->done(fan);
-    }
+    return --fan->outstanding == 0;
+}
+
+static void fan_finish(struct api_walk *walk)
+{
+    struct partition_fan *fan = walk->rq->handler_data;
+    ASSERT(walk == &fan->walk);
+    ASSERT(fan->topic == fan->n_topics && fan->rq->n_tasks == 0);
+    fan->done(fan);
 }
 
 static int fan_step(struct api_walk *walk)
@@ -46,7 +52,9 @@ static int fan_step(struct api_walk *walk)
 
 static void fan_walked(struct api_walk *walk)
 {
-    fan_end(walk->rq->handler_data);
+    if (fan_release(walk->rq->handler_data)) {
+        fan_finish(walk);
+    }
 }
 
 void partition_fan_begin(struct partition_fan *fan, struct request *rq,
@@ -56,6 +64,7 @@ void partition_fan_begin(struct partition_fan *fan, struct request *rq,
     fan->rq = rq;
     fan->done = done;
     fan->outstanding = 1; /* until all of the list is under way */
+    fan->n_steps = 0;
     fan->list = list;
     fan->n_topics = n_topics < 0 ? 0 : n_topics;
     rq->handler_data = fan;
@@ -74,7 +83,9 @@ static void step_finish(struct shard_task *task)
     struct partition_fan *fan = step->fan;
     arena_move(&fan->rq->arena, &step->arena);
     step->back(step);
-    fan_end(fan);
+    if (fan_release(fan)) {
+        api_walk_finish(&fan->walk, fan->n_steps, fan_finish);
+    }
 }
 
 void partition_step_begin(struct partition_fan *fan,
@@ -94,5 +105,6 @@ void partition_step_begin(struct partition_fan *fan,
     step->task = (struct shard_task){
         .start = step_start, .finish = step_finish, .arg = step};
     fan->outstanding++;
+    fan->n_steps++;
     request_task_begin(fan->rq, &step->task, shard_owner(s, id));
 }

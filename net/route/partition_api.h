@@ -11,6 +11,7 @@ struct partition_fan {
     struct request *rq;
     void (*done)(struct partition_fan *fan); /* at home, once: answers */
     int outstanding;
+    int n_steps; /* all that have begun */
     /* the request's list of topics, gone through in pieces (net/api/walk.h) */
     struct api_walk walk;
     const struct partition_list *list;

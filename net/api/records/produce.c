@@ -3,7 +3,6 @@
  * many go in pieces, which no later request of the connection passes (walk.h).
  */
 #include "base/assert.h"
-#include "base/env/loop/work_budget.h"
 #include "base/mem.h"
 #include "metadata/registry/registry_topic.h"
 #include "net/api/api.h"
@@ -183,13 +182,11 @@ static void count_topics(const struct produce_call *call)
     }
 }
 
-static void call_finish(struct produce_call *call)
+static void call_finish(struct api_walk *walk)
 {
-    struct request *rq = call->rq;
+    struct request *rq = walk->rq;
+    struct produce_call *call = rq->handler_data;
     ASSERT(call->outstanding == 0 && rq->n_tasks == 0);
-    if (call->timer_on) {
-        env_timer_stop(&call->timer);
-    }
     for (int i = 0; i < call->n_parts; i++) {
         part_answer(&call->parts[i]);
         mem_free(call->parts[i].check);
@@ -214,42 +211,19 @@ static void call_finish(struct produce_call *call)
     request_no_response(rq);
 }
 
-static void finish_due(struct env_timer *timer)
+static void task_ended(struct shard_task *task)
 {
-    struct produce_call *call = timer->arg;
-    work_budget_spend(call->rq->env, (size_t)call->n_parts / 4);
-    call_finish(call);
-}
-
-/* Many requests can wait for the same commit. Those with many partitions take
- * turns, because their responses take long. */
-static void finish_in_turn(struct produce_call *call)
-{
-    struct env *env = call->rq->env;
-    if (call->n_parts <= LIMIT_TINY_STEPS) {
-        call_finish(call);
+    struct produce_part *part = task->arg;
+    struct produce_call *call = part->call;
+    ASSERT(task == &part->cancel || part->done);
+    ASSERT(call->outstanding > 0);
+    if (--call->outstanding > 0) {
         return;
     }
     if (call->timer_on) {
         env_timer_stop(&call->timer);
     }
-    env_timer_init(env, &call->timer, finish_due, call);
-    call->timer_on = true;
-    if (work_budget_is_spent(env)) {
-        env_timer_start(&call->timer, 0);
-    } else {
-        finish_due(&call->timer);
-    }
-}
-
-static void task_ended(struct shard_task *task)
-{
-    struct produce_part *part = task->arg;
-    ASSERT(task == &part->cancel || part->done);
-    ASSERT(part->call->outstanding > 0);
-    if (--part->call->outstanding == 0) {
-        finish_in_turn(part->call);
-    }
+    api_walk_finish(&call->walk, call->n_parts, call_finish);
 }
 
 static void part_decided(struct partition_produce *produce)
@@ -547,7 +521,7 @@ static void call_begun(struct api_walk *walk)
     struct produce_call *call = walk->rq->handler_data;
     struct env *env = walk->rq->shard->env;
     if (--call->outstanding == 0) {
-        call_finish(call);
+        call_finish(walk);
     } else if (call->in.acks != 0) {
         uint64_t now = env_now_ms(env);
         env_timer_init(env, &call->timer, call_timed_out, call);
