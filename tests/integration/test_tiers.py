@@ -110,6 +110,7 @@ def test_only_computing_runs_beside_a_benchmark_of_a_release():
     assert run_tier.can_start(asan, [soak], Tier.RELEASE)
     assert not run_tier.can_start(soak, [asan], Tier.CI)
     assert not any(run_tier.can_start(other, [soak], Tier.RELEASE) for other in others)
+    assert not run_tier.can_start(*select(Tier.ALL, ["rehearsal-timed"]), [asan], Tier.RELEASE)
 
 
 def test_only_computing_runs_beside_a_part_with_fixed_ports():

@@ -40,6 +40,7 @@ class Part:
     release: str = ""  # the command in `make test-release`, if it differs
     root: bool = False  # needs namespaces, mounts or Docker
     lock: str = ""  # parts with the same lock take turns
+    idle: bool = False  # a benchmark that low-priority computing disturbs
     needs: str = ""  # a make target that is built before any part starts
 
     def command_in(self, tier: Tier) -> str:
@@ -317,8 +318,6 @@ PARTS = [
     with_image("kubernetes-test", ALONE, "the Kubernetes manifest"),
     with_image("testcontainers", ALONE, "Testcontainers' Kafka modules"),
 
-    Part("false-failover", CI, BENCHMARK, "at default timeouts, load and pauses move no leader",
-         "{python} -m pytest -q --build {build} tests/fault/test_false_failover.py"),
     suite("first-record", ALL, "time from start to the first record", BENCHMARK),
     slow("chaos-command", "`flotilla chaos`, which must find bugs within a time limit",
          "{python} -m pytest -q --build {build} " + CHAOS_COMMAND, kind=BENCHMARK),
@@ -335,10 +334,6 @@ PARTS = [
     fault("hang-test", "hang.py", "a hanging disk delays only its partitions", root=True),
     target("tier-test", BENCHMARK, "a history through small disks to S3; times of recovery",
            root=True, release="MIB=1024"),
-    Part("rehearsal-timed", ALL, BENCHMARK, "maintenance on half-loaded disks: no long wait",
-         REHEARSAL, root=True),
-    Part("rehearsal-wide-timed", ALL, BENCHMARK, "the same with 3,000 partitions and 3,000 IOPS",
-         REHEARSAL + " --wide", root=True),
     Part("overload-timed", ALL, BENCHMARK, "sustained load at twice the volumes' rate", OVERLOAD,
          release=OVERLOAD + " --seconds 60", root=True),
     fault("crowds", "crowds.py", "600 requests of any API at once do not hold the event loop"),
@@ -348,6 +343,13 @@ PARTS = [
     fault("soak", "soak.py --binary {build}/flotilla",
           "long churn in 512 MiB: flat memory, no stall, no loss", root=True,
           release="--time 720"),
+    # These wait until all computing has ended.
+    Part("false-failover", CI, BENCHMARK, "at default timeouts, load and pauses move no leader",
+         "{python} -m pytest -q --build {build} tests/fault/test_false_failover.py", idle=True),
+    Part("rehearsal-timed", ALL, BENCHMARK, "maintenance on half-loaded disks: no long wait",
+         REHEARSAL, root=True, idle=True),
+    Part("rehearsal-wide-timed", ALL, BENCHMARK, "the same with 3,000 partitions and 3,000 IOPS",
+         REHEARSAL + " --wide", root=True, idle=True),
 ]
 # fmt: on
 

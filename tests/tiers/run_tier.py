@@ -169,7 +169,7 @@ def can_overlap(a: Part, b: Part, tier: Tier) -> bool:
     kinds = {a.kind, b.kind}
     if kinds == {Kind.BENCHMARK, Kind.COMPUTE}:
         # Benchmarks leave the cores idle for much of an hour. Their limits stay the same.
-        return tier is Tier.RELEASE
+        return tier is Tier.RELEASE and not (a.idle or b.idle)
     return kinds.isdisjoint(EXCLUSIVE) or kinds == {Kind.ALONE, Kind.COMPUTE}
 
 
