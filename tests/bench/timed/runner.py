@@ -9,6 +9,7 @@ import dataclasses
 import itertools
 import re
 import time
+import traceback
 import urllib.request
 
 import harness
@@ -76,6 +77,7 @@ class Runner:
         except Exception as error:
             self.failures.append(f"{what}: {type(error).__name__}: {error}")
             self.log("FAILED " + self.failures[-1])
+            traceback.print_exc()
 
     def cluster(self, stack, name, row):
         cluster = systems.ALL[name](self.options)
