@@ -403,7 +403,8 @@ static enum err recover_group(struct raft_host *host, bool checkpoint_lost,
             return ERR_CORRUPT;
         }
     }
-    if (w != NULL && w->term.v >= found.term) {
+    if (w != NULL &&
+        wal_recovered_vote_is_newer(w, (raft_term_t){found.term})) {
         found.term = w->term.v;
         found.vote = w->vote;
     }

@@ -249,7 +249,7 @@ static enum err move_logged(struct reshard *job, const struct source *from,
     }
     /* Part of its log is lost: it must not lead in its new place either. */
     m->state.unproven = m->state.unproven || w->lost_index > 0;
-    if (w->term.v >= m->state.term.v) {
+    if (wal_recovered_vote_is_newer(w, m->state.term)) {
         m->state.term = w->term;
         m->state.vote = w->vote;
     }

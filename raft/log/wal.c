@@ -341,6 +341,13 @@ struct wal_recovered_group *wal_recovered(struct wal *wal, size_t *n)
     return groups;
 }
 
+bool wal_recovered_vote_is_newer(const struct wal_recovered_group *group,
+                                 raft_term_t term)
+{
+    return group->term.v > term.v ||
+           (group->term.v == term.v && group->vote != 0);
+}
+
 void wal_recovered_free(struct wal_recovered_group *groups, size_t n)
 {
     for (size_t k = 0; k < n; k++) {

@@ -164,6 +164,11 @@ MUST_USE enum err wal_open(const struct wal_options *options,
  * caller, who frees it by wal_recovered_free (places it took over excepted). */
 struct wal_recovered_group *wal_recovered(struct wal *wal, size_t *n);
 void wal_recovered_free(struct wal_recovered_group *groups, size_t n);
+/* Whether the group's term and vote replace those of a checkpoint in `term`.
+ * Recovery passes over a corrupt vote that the checkpoint covers, so the same
+ * term without a vote does not. */
+bool wal_recovered_vote_is_newer(const struct wal_recovered_group *group,
+                                 raft_term_t term);
 
 /* A random number, made with the log. */
 uint64_t wal_log_id(const struct wal *wal);

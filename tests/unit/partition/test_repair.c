@@ -317,9 +317,10 @@ static void note_wal(void *arg, const char *path, uint64_t size)
     }
 }
 
-/* Where the log's first file has creations: the next one from *at on. False:
- * there is none any more. */
-static bool find_creation(const uint8_t *file, uint64_t size, uint64_t *at)
+/* Moves *at to the end of the next frame header of this type in a WAL file.
+ * False if there is none. */
+static bool find_frame(const uint8_t *file, uint64_t size,
+                       enum wal_frame_type type, uint64_t *at)
 {
     struct wal_flush_header header;
     uint64_t from = *at;
@@ -330,7 +331,7 @@ static bool find_creation(const uint8_t *file, uint64_t size, uint64_t *at)
         for (uint32_t k = 0; k < header.n_frames; k++) {
             struct wal_frame frame;
             uint64_t bytes = wal_frame_peek(file + frame_at, &frame);
-            if (frame.type == WAL_FRAME_CREATE && frame_at >= from) {
+            if (frame.type == type && frame_at >= from) {
                 *at = frame_at + WAL_FRAME_HEADER;
                 return true;
             }
@@ -349,7 +350,7 @@ static void flip_creations(struct node *n, int times)
     sim_disk_list(n->sim_node, note_wal, NULL);
     int64_t size = sim_disk_durable(n->sim_node, wal_found, &data);
     ck_assert_int_gt(size, 0);
-    while (find_creation(data, (uint64_t)size, &at)) {
+    while (find_frame(data, (uint64_t)size, WAL_FRAME_CREATE, &at)) {
         ck_assert(
             sim_disk_flip(n->sim_node, wal_found, at + 3 + (uint64_t)times, 1));
         found++;
@@ -357,6 +358,46 @@ static void flip_creations(struct node *n, int times)
     mem_free(data);
     ck_assert_int_gt(found, 0);
 }
+
+static bool has_flushed(void *node)
+{
+    return partition_group(((struct node *)node)->p)->settled > 1;
+}
+
+/* The WAL still has the record of the term, but only the checkpoint has the
+ * vote that followed it. */
+START_TEST(test_repair__a_corrupt_vote_is_taken_from_the_checkpoint)
+{
+    world_begin((uint64_t)_i + 71);
+    producer_begin(1000);
+    world_start();
+    ck_assert(produce_until(5, 60));
+    struct node *n = leader();
+    ck_assert(sim_run_while_not(sim, has_flushed, n, 60 * SIM_S));
+    uint64_t term = partition_group(n->p)->term;
+    uint64_t vote = partition_group(n->p)->vote;
+    ck_assert_uint_ne(vote, 0);
+    crash(n, SIM_DROP_ALL);
+
+    void *file;
+    uint64_t newest = 0;
+    sim_disk_list(n->sim_node, note_wal, NULL);
+    int64_t size = sim_disk_durable(n->sim_node, wal_found, &file);
+    while (find_frame(file, (uint64_t)size, WAL_FRAME_TERM, &newest)) {
+    }
+    mem_free(file);
+    ck_assert(sim_disk_flip(n->sim_node, wal_found, newest - 1, 1));
+    sim_node_restart(n->sim_node);
+    sim_run_for(sim, 3 * SIM_MS);
+    ck_assert_uint_eq(partition_group(n->p)->term, term);
+    ck_assert_uint_eq(partition_group(n->p)->vote, vote);
+
+    ck_assert(produce_until(producer.n + 20, 60));
+    check_replicas();
+    producer_end();
+    sim_free(sim);
+}
+END_TEST
 
 /* The record of its creation is damaged, in no checkpoint: who opens it knows
  * its peers, and it has all else. It keeps its vote, and counts: the one peer
@@ -1465,6 +1506,8 @@ int main(void)
     tcase_add_loop_test(tc, test_repair__list_of_log_files, 0, 4);
     tcase_add_loop_test(tc, test_repair__ends_before_it_has_all, 0, 12);
     tcase_add_loop_test(tc, test_repair__creation, 0, 4);
+    tcase_add_loop_test(
+        tc, test_repair__a_corrupt_vote_is_taken_from_the_checkpoint, 0, 4);
     tcase_add_test(tc, test_repair__scrub_alone_finds_what_nobody_reads);
     tcase_add_loop_test(tc, test_repair__compacted_batches, 0, 3);
     tcase_add_test(tc, test_repair__majority_damaged_at_one_place);
