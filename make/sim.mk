@@ -65,6 +65,7 @@ sim-registry: $(B)/sim_main
 # sim-liveness: N seeds that require service while a minority stays faulty.
 .PHONY: sim-liveness
 sim-liveness: $(B)/sim_main
+	@$(B)/sim_main liveness 154 1 >/dev/null # a disk hangs while its peers are overloaded
 	@$(B)/sim_main liveness $(SEED) $(N)
 # sim-space: N seeds of erasure and compaction on small disks.
 .PHONY: sim-space

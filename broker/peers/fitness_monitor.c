@@ -28,6 +28,9 @@
 /* For this long after its own pause, a broker counts no failures of its peers:
  * they are probably as overloaded as it is. */
 #define OVERLOADED_MS 10000
+/* The longest WAL write that holding producers back counts as. It delays the
+ * demotion of a peer with a hung disk by OUTLIER_FACTOR times as long. */
+#define HELD_WRITE_MS_MAX 750
 /* A saturated disk's writes take seconds, so its rate is averaged for longer.
  */
 #define WRITTEN_MS 15000
@@ -533,7 +536,9 @@ static void judge(struct fitness_monitor *m, struct fitness *out)
     struct wait_input waits = {0};
     measure(m, own);
     measure_load(m, &waits, &own->load);
-    raise_to(&own->disk.peak_ms, waits.held_ms / 2);
+    raise_to(&own->disk.peak_ms, waits.held_ms / 2 < HELD_WRITE_MS_MAX
+                                     ? waits.held_ms / 2
+                                     : HELD_WRITE_MS_MAX);
     m->overload_ticks = waits.held_ms >= SLOW_WAIT_MS
                             ? DEVICE_METER_TICKS
                             : m->overload_ticks - (m->overload_ticks > 0);
