@@ -96,9 +96,10 @@ struct usage usage_measure(const struct year *y)
         sim_disk_list(node, count_file, u.of);
         u.of[RESOURCE_METADATA_SNAPSHOT] -= audit.snapshot;
         u.of[RESOURCE_LOG_BUFFER] = log_buffer_memory(y->sites[i].broker);
-        /* Each shard has an image, and so has the metadata group. */
+        /* Each shard has an image. So has the metadata group, which also keeps
+         * the bytes of its snapshot. */
         u.of[RESOURCE_MEMORY] = (int64_t)sim_node_bytes(node) -
-                                (SHARDS + 1) * audit.memory -
+                                (SHARDS + 1) * audit.memory - audit.snapshot -
                                 u.of[RESOURCE_LOG_BUFFER] -
                                 topic_clients_memory(y->sites[i].broker);
         u.of[RESOURCE_DESCRIPTORS] =
