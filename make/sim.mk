@@ -50,6 +50,7 @@ sim-tier: $(B)/sim_main
 .PHONY: sim-links
 sim-links: $(B)/sim_main
 	@$(B)/sim_main links 711 1 >/dev/null # an isolated leader misses the failover
+	@$(B)/sim_main links 684 1 >/dev/null # the same for DeleteRecords
 	@$(B)/sim_main links 408 1 >/dev/null # an open transaction has lost its records
 	@$(B)/sim_main links $(SEED) $(N)
 # sim-registers: N brief seeds in which compare-and-set registers must be linearizable.

@@ -325,7 +325,11 @@ void partition_delete_records(struct partition *p,
     req->low_watermark.v = req->proposed.v = -1;
     req->partition = p;
     enum kafka_error error = delete_records(p, req);
-    if (error == KAFKA_OFFSET_OUT_OF_RANGE && req->before.v >= 0) {
+    /* An isolated leader may have missed the promotion of its mirror. */
+    bool is_read_only =
+        error == KAFKA_POLICY_VIOLATION && mirror_check_write(p) == error;
+    if (is_read_only ||
+        (error == KAFKA_OFFSET_OUT_OF_RANGE && req->before.v >= 0)) {
         partition_ref(p);
         req->barrier = (struct group_read){.cb = end_confirmed, .arg = req};
         group_read_barrier(p->group, &req->barrier);
