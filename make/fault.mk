@@ -31,4 +31,4 @@ stop-test: deps
 	@test -x $(B)/flotilla || $(MAKE) --no-print-directory all
 	@python3 tests/fault/stop.py --rounds $(STOPS) --shards $(SHARDS) \
 	  --build $(B) $(if $(wildcard build/flotilla),--tool build/flotilla) \
-	  $(if $(filter build,$(B)),,--soon 30) $(addprefix --port ,$(FLOTILLA_TEST_PORT))
+	  $(if $(filter build,$(B)),,--soon 30)

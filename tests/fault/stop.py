@@ -217,7 +217,7 @@ def main():
                         help="seconds that an end or a start may take")
     parser.add_argument("--soon", type=float, default=3,
                         help="seconds that the end of one broker may take")
-    parser.add_argument("--port", type=int, default=29792)
+    parser.add_argument("--port", type=int, default=os.environ.get("FLOTILLA_TEST_PORT", 29792))
     parser.add_argument("--data", help="a folder that is kept")
     parser.add_argument("--tool", help="a flotilla that asks the brokers, as "
                         "ThreadSanitizer does not bear librdkafka's threads")
