@@ -390,6 +390,7 @@ TEST(test_mirror__rejects_clients_also_before_it_begins)
     set_goal(MIRROR_GOAL_NONE);
     sim_node_call(leader()->sim_node, 0, call_delete_and_mark, &rejected);
     ck_assert_int_eq(produce_first(), -KAFKA_POLICY_VIOLATION);
+    sim_run_for(sim, SIM_S); /* DeleteRecords first confirms the leadership */
     ck_assert_int_eq(rejected, 2);
     set_goal(MIRROR_GOAL_END);
     ck_assert_int_eq(produce_first(), -KAFKA_NOT_LEADER_OR_FOLLOWER);
