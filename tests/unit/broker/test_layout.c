@@ -16,6 +16,8 @@
 
 static struct sim *sim;
 static struct sim_node *node;
+/* What recovery finds after it has passed over a corrupt record of a vote. */
+static bool wal_lacks_checkpointed_votes;
 
 /* Group k: settled 10 k when k is odd (known to the checkpoint), else new;
  * k entries behind that; the last group is deleted. */
@@ -124,7 +126,8 @@ static void log_checkpoint(struct open_log *log, struct env *env,
             g->creation = creation_of(k);
             g->settled.v = settled_of_group(k);
             g->settled_term.v = 2;
-            g->term.v = 2;
+            g->term.v = wal_lacks_checkpointed_votes ? 3 + k : 2;
+            g->vote = wal_lacks_checkpointed_votes ? 7 + k : 0;
             g->blob = (const uint8_t *)"blob";
             g->blob_size = 4;
         }
@@ -163,7 +166,9 @@ static void make_old(struct env *env, void *arg)
                 wal_append_entry(wal, &id, (log_index){index}, (raft_term_t){3},
                                  ENTRY_DATA, &iov, 1, NULL);
             }
-            wal_append_term(wal, &id, (raft_term_t){3 + k}, 7 + k);
+            bool lacks_vote = wal_lacks_checkpointed_votes && k % 2 == 1;
+            wal_append_term(wal, &id, (raft_term_t){3 + k},
+                            lacks_vote ? 0 : 7 + k);
             if (k == GROUPS - 1) {
                 wal_append_delete(wal, &id);
             }
@@ -324,6 +329,20 @@ START_TEST(test_layout__moves_to_more_and_fewer_shards)
 }
 END_TEST
 
+START_TEST(test_layout__keeps_a_vote_that_only_the_checkpoint_has)
+{
+    struct move move = {.n_shards = 2};
+    wal_lacks_checkpointed_votes = true;
+    begin(1);
+    wal_lacks_checkpointed_votes = false;
+    sim_node_start(node, move_boot, &move);
+    ck_assert(sim_run_while_not(sim, is_done, &move, 60 * SIM_S));
+    ck_assert_msg(move.ok, "%s", move.sentence);
+    ck_assert_uint_eq(audit_disk(), 2);
+    sim_free(sim);
+}
+END_TEST
+
 /* Crashed after each event of the move, at whatever the disk kept. */
 START_TEST(test_layout__a_crash_leaves_the_old_or_the_new)
 {
@@ -474,6 +493,8 @@ int main(void)
                         4);
     tcase_add_loop_test(tcase, test_layout__a_crash_leaves_the_old_or_the_new,
                         0, 4);
+    tcase_add_test(tcase,
+                   test_layout__keeps_a_vote_that_only_the_checkpoint_has);
     tcase_add_test(tcase, test_layout__a_failing_disk_loses_nothing);
     tcase_add_test(tcase, test_layout__a_missing_log_is_not_replaced);
     tcase_add_loop_test(tcase, test_layout__a_corrupt_shard_is_not_replaced, 0,
