@@ -158,7 +158,7 @@ class Plans:
         self.cluster.call("cluster health --until-healthy --wait 60")
         self.cluster.call("plan limit 1KB")
         self.cluster.call("partition move many --to 3 --no-wait")
-        until(lambda: self.transfers(3) >= 48, lambda: "%d transfers" % self.transfers(3))
+        comes_to(lambda: self.transfers(3), lambda running: len(running) >= 48)
         c.kill(3, signal.SIGSTOP)
         try:
             for _ in range(2):
@@ -171,11 +171,11 @@ class Plans:
         self.cluster.call("plan limit auto")
 
     def transfers(self, node):
-        text = self.cluster.whole_log(node)
-        started, completed, cancelled = (
-            text.count('msg="state transfer %s"' % event)
-            for event in ("started", "completed", "cancelled"))
-        return started - completed - cancelled
+        """Those in progress. A small one logs its cancellation, but not its start."""
+        events = re.findall(r'"state transfer (started|completed|cancelled)" (topic=\S+ \S+)',
+                            self.cluster.whole_log(node))
+        last = {replica: event for event, replica in events}
+        return [replica for replica, event in last.items() if event == "started"]
 
     def repair(self):
         self.cluster.call("config set broker.dead.after.ms=4000 cluster.upkeep=repair")
