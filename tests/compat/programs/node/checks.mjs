@@ -21,7 +21,7 @@ export function killBroker () {
 export async function until (condition, text, seconds = 60) {
   const end = Date.now() + seconds * 1000
   while (!(await condition())) {
-    need(Date.now() < end, typeof text === 'function' ? text() : text)
+    if (Date.now() >= end) throw new Error(typeof text === 'function' ? text() : text)
     await sleep(50)
   }
 }

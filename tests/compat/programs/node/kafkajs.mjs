@@ -206,8 +206,10 @@ await check('while a broker is killed', async () => {
   await producer.disconnect()
   once(acked, (await read(name, acked.length)).map(m => String(m.value)))
   const values = () => new Set(got.map(m => String(m.value)))
-  await until(() => values().size >= acked.length, () => `the consumer lacks ${
-    acked.filter(v => !values().has(v))} of ${acked.length}`)
+  await until(() => values().size >= acked.length, () => {
+    const seen = values()
+    return `the consumer lacks ${acked.filter(v => !seen.has(v))} of ${acked.length}`
+  })
   await c.disconnect()
   const places = new Map(got.map(m => [m.partition + '/' + m.offset,
     String(m.value)]))
