@@ -109,6 +109,17 @@ static int32_t last_sequence_of(const struct batch_header *h)
     return sequence_add(h->base_sequence, h->last_offset_delta);
 }
 
+/* Nobody waits for a retry from an ended transaction. But after an abort,
+ * librdkafka reuses the sequences of batches that it had no response to, and
+ * acknowledging these as duplicates would lose the new records. */
+static bool may_be_retried(const struct state *s,
+                           const struct producer_batch *batch,
+                           const struct batch_header *h)
+{
+    return (h->attributes & BATCH_TRANSACTIONAL) == 0 ||
+           (s->transaction.v >= 0 && batch->last_offset.v >= s->transaction.v);
+}
+
 static const struct producer_batch *state_duplicate(
     const struct state *s, const struct batch_header *h)
 {
@@ -117,7 +128,8 @@ static const struct producer_batch *state_duplicate(
     }
     for (int i = 0; i < s->count; i++) {
         if (s->batches[i].first_sequence == h->base_sequence &&
-            s->batches[i].last_sequence == last_sequence_of(h)) {
+            s->batches[i].last_sequence == last_sequence_of(h) &&
+            may_be_retried(s, &s->batches[i], h)) {
             return &s->batches[i];
         }
     }

@@ -10,7 +10,8 @@
  * first answer counts:
  *
  *   batch                                            answer
- *   is one of the last five                          DUPLICATE_SEQUENCE_NUMBER
+ *   is one of the last five, and not of an ended     DUPLICATE_SEQUENCE_NUMBER
+ *   transaction
  *   has an older epoch                               INVALID_PRODUCER_EPOCH
  *   has a newer epoch, a transaction is open         CONCURRENT_TRANSACTIONS:
  *                                                    its marker is to come

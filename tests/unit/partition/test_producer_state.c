@@ -322,6 +322,22 @@ static int64_t add_marker(struct producers *ps, int64_t pid, int epoch,
     return producers_apply(ps, &h, &marker, 1000).v;
 }
 
+START_TEST(test_producers__an_ended_transaction_has_no_duplicates)
+{
+    struct producers *ps = producers_new();
+    add(ps, of_txn(1, 5, 0, 0));
+    add_marker(ps, 1, 5, 1);
+    ck_assert_int_eq(check(ps, of_txn(1, 5, 0, 9)),
+                     KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER);
+    add(ps, of_txn(1, 5, 1, 2));
+    ck_assert_int_eq(check(ps, of_txn(1, 5, 0, 9)),
+                     KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER);
+    ck_assert_int_eq(check(ps, of_txn(1, 5, 1, 9)),
+                     KAFKA_DUPLICATE_SEQUENCE_NUMBER);
+    producers_free(ps);
+}
+END_TEST
+
 /* The table at the head of producer_state.h, line by line. */
 START_TEST(test_producers__what_is_answered_to_transactions_kafka_19690)
 {
@@ -481,6 +497,7 @@ int main(void)
     tcase_add_test(tc, test_producers__truncation);
     tcase_add_test(tc, test_producers__snapshot);
     tcase_add_test(tc, test_producers__expiry);
+    tcase_add_test(tc, test_producers__an_ended_transaction_has_no_duplicates);
     tcase_add_test(tc, test_epochs__table);
     tcase_add_test(tc, test_epochs__bound);
     tcase_add_test(tc, test_side__slots_round_trip_and_damage);
