@@ -68,14 +68,6 @@ class Ours(Brokers):
             "num.partitions": 4,
         }
 
-    def start(self):
-        """A broker that is woken must not take the client's processor: with the answer
-        there within its first SSL_connect, librdkafka tells another error than 0097 wants."""
-        super().start()
-        for thread in (t for pid in self.pids() for t in os.listdir("/proc/%d/task" % pid)):
-            with contextlib.suppress(ProcessLookupError):
-                os.sched_setscheduler(int(thread), os.SCHED_BATCH, os.sched_param(0))
-
 
 class Kafka(KafkaPeer):
     """With the listeners and settings of `Ours`; brokers come by their certificates."""
@@ -196,6 +188,12 @@ class LibrdkafkaSecure(Librdkafka):
         self.env = certificates(self.brokers.authority) | {"SSL_password": PASSWORD}
         self.env |= self.provider.urls()
         make_user(self.brokers.port_of("PLAINTEXT", 1))
+
+    def run_child(self, args, env, out, seconds):
+        """Nothing may preempt test 0097. If the broker responds during the first SSL_connect,
+        librdkafka reports a rejected certificate with another error code."""
+        priority = ["chrt", "--rr", "1"] if env["TESTS"] == "0097" else []
+        return super().run_child(priority + args, env, out, seconds)
 
     def client(self, listener):
         settings = {"metadata.broker.list": self.bootstrap, "test.timeout.multiplier": 2}

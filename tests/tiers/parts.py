@@ -260,6 +260,7 @@ PARTS = [
          "{make} jepsen WORKLOAD=txn TIME=90 PACE=fast RATE=30"
          " NEMESIS=kill,power,partition,replace,store ARGS='--clients 2 --tier'", root=True),
     whole(suite("librdkafka", ALL, "librdkafka's own tests")),
+    replace(suite("librdkafka-secure", ALL, "librdkafka's security tests"), root=True),
     suite("librdkafka-consumer", ALL, "librdkafka's group tests with KIP-848"),
     Part("librdkafka-on-kafka", ALL, CLUSTER, "librdkafka's tolerated failures occur on Kafka too",
          "{python} tests/compat/librdkafka_on_kafka.py --build {build} --port {port}"),
@@ -305,8 +306,6 @@ PARTS = [
     target("lint-workflows", COMPUTE, "actionlint on the CI and release workflows"),
     target("schema-check", COMPUTE, "our message schemas equal Kafka's", "KAFKA_VERSION=4.4.0"),
 
-    # Its test 0097 gets another error code if the client is preempted during a handshake.
-    suite("librdkafka-secure", ALL, "librdkafka's security tests", ALONE),
     target("lifecycle", ALONE, "random operations on two clusters against a model", "N=200",
            release="N=24"),
     target("dist-test", ALONE, "the artifacts of a release; needs a clean clone", root=True),
