@@ -76,6 +76,10 @@ class Flotilla(Members):
         return sum(len(set(re.findall(r"(history-\d+): compacted up to", self.whole_log(node))))
                    for node in self.ports)
 
+    def log_lines(self):
+        return [f"{line} broker={node}"
+                for node in self.ports for line in self.whole_log(node).splitlines()]
+
     def demotions(self):
         """The log lines that report one. Each broker that sees a demotion logs it."""
         return {line for line in self.whole_log().splitlines() if "demoted=yes" in line}
@@ -131,6 +135,9 @@ class Kafka(KafkaPeer):
     def compacted_replicas(self):
         return sum(Path(folder, "cleaner-offset-checkpoint").read_text().count("history")
                    for folder in self.machines.folders.values())
+
+    def log_lines(self):
+        return []
 
     def demotions(self):
         return set()

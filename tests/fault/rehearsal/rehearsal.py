@@ -22,6 +22,7 @@ import subprocess
 import sys
 import threading
 import time
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import NamedTuple
 
@@ -29,7 +30,7 @@ HERE = Path(__file__).resolve().parent
 sys.path[:0] = [str(HERE.parents[1] / name)
                 for name in ("harness", "protocol", "fault", "compat", "bench", "tiers")]
 from clusters import DEVICES, Flotilla, Kafka, Machines  # noqa: E402
-from harness import Report, die_with_parent, expect, run, until  # noqa: E402
+from harness import Failed, Report, die_with_parent, expect, run, until  # noqa: E402
 from jvm import java  # noqa: E402
 from members import TOLERATE_STALLS  # noqa: E402
 from parts import SKIPPED  # noqa: E402
@@ -329,6 +330,18 @@ def prepare(cluster, size):
     os.sync()
 
 
+def timeline(cluster, operations, longest):
+    """The slow operations and the brokers' log lines, from shortly before the longest wait."""
+    def stamp(ms):
+        return datetime.fromtimestamp(ms / 1000, UTC).strftime("ts=%Y-%m-%dT%H:%M:%S.%f")[:-3]
+
+    lines = [f"{stamp(o.began)}Z {o.kind} waited {o.ms:.0f} ms"
+             for o in operations if o.ms > WAIT_LIMIT_MS / 2]
+    lines += cluster.log_lines()
+    first, last = stamp(longest.began - 2 * WAIT_LIMIT_MS), stamp(longest.began + longest.ms + 500)
+    return sorted(line for line in lines if first <= line <= last)
+
+
 def measure(step, cluster, size, clients, disks):
     """Returns the row of the report, and fails if a limit is missed."""
     clients.wait_until_current()
@@ -353,8 +366,9 @@ def measure(step, cluster, size, clients, disks):
     row += f"; longest reconnect delay {reconnect_ms:.0f} ms" if size.quiet_topics else ""
     row += f"; {remark}" if remark else ""
     expect(not errors, row)
-    expect(not size.timed or (longest.ms <= WAIT_LIMIT_MS and not demotions),
-           "\n".join([row, *sorted(demotions)]))
+    if size.timed and (longest.ms > WAIT_LIMIT_MS or demotions):
+        print(*timeline(cluster, operations, longest), sep="\n")
+        raise Failed("\n".join([row, *sorted(demotions)]))
     return row
 
 
