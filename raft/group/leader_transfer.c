@@ -13,6 +13,8 @@
 #define RETRY_MS 1000
 #define TRANSFER_MS 2000
 #define TIMEOUT_NOW_MS 100
+/* The most that the preferred replica may lag while it waits for leadership. */
+#define PREFERRED_LAG_MS 1000
 
 static bool is_better_target(const struct group *g, const struct group_peer *a,
                              const struct group_peer *b)
@@ -156,6 +158,15 @@ static bool is_due(const struct group *g, const struct group_peer *to)
     return group_now(g) - t->preferred_since_ms >= PREFERRED_MS;
 }
 
+/* A transfer blocks appends until the target has the whole log. A few entries
+ * can take seconds while its disk is busy catching up other partitions. */
+static bool keeps_up(const struct group *g, const struct group_peer *to)
+{
+    return to->match >= group_last(g) ||
+           group_now(g) - in_sync_caught_up_ms(&to->in_sync) <
+               PREFERRED_LAG_MS + 2 * long_link_ms(g, to->node);
+}
+
 /* Returns leadership to the preferred replica when it is eligible. */
 static void preferred_tick(struct group *g)
 {
@@ -166,7 +177,9 @@ static void preferred_tick(struct group *g)
     if (to == NULL || g->leader_transfer.to != 0 ||
         !member_change_keeps(g, to->id))
         return;
-    fit = may_take_over(g, to);
+    fit =
+        may_take_over(g, to) &&
+        (keeps_up(g, to) || group_leader_penalty(g, g->host->options.node) > 0);
     if (!fit || g->leader_transfer.preferred_since_ms == 0)
         g->leader_transfer.preferred_since_ms = fit ? now : 0;
     if (!fit || !is_due(g, to) || !g->role.ready ||

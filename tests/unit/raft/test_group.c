@@ -291,6 +291,30 @@ START_TEST(leadership_returns)
 }
 END_TEST
 
+/* A lags by only a few entries, but its disk takes seconds for a flush. */
+START_TEST(leadership_waits_for_a_slow_disk)
+{
+    lab_crash(lab, A, 0);
+    lab_run(lab, 8000);
+    int leader = lab_leader(lab);
+    lab_up(lab, A);
+    for (int ms = 100; ms <= 10000; ms += 100) {
+        ck_assert_int_eq(lab_propose(lab, leader, "x"), ERR_OK);
+        lab_pass(lab, 100);
+        for (int at = A; at <= C; at++) {
+            lab_tick(lab, at);
+            if (at != A || ms % 1800 == 0)
+                lab_sync(lab, at);
+            do
+                lab_turn(lab);
+            while (lab_deliver(lab, -1, -1, 0));
+        }
+    }
+    lab_run(lab, 8000);
+    ck_assert_int_eq(lab_leader(lab), A);
+}
+END_TEST
+
 START_TEST(transfers)
 {
     ck_assert_int_eq(group_transfer(group(B), A), ERR_NOT_LEADER);
@@ -715,6 +739,7 @@ int main(void)
     tcase_add_test(tc, haste_ends_with_a_leader);
     tcase_add_test(tc, elects_when_a_vote_is_back);
     tcase_add_test(tc, leadership_returns);
+    tcase_add_test(tc, leadership_waits_for_a_slow_disk);
     tcase_add_test(tc, transfers);
     tcase_add_test(tc, transfer_is_lost);
     tcase_add_test(tc, transfer_to_one_that_goes);
