@@ -153,6 +153,7 @@ void group_recover(struct group *g, const struct group_found *found)
     ASSERT(found->settled <= 1 || found->config.index <= found->settled);
     g->term = found->term;
     g->vote = found->vote;
+    catchup_on_recovered(g);
     if (found->settled <= 1)
         return; /* entry 1 is there by creation */
     entry_table_free(&g->table);

@@ -250,6 +250,7 @@ static void note_commit(struct group *g, const struct message *m)
         end = m->commit;
     if (end > g->receiver.commit_heard)
         g->receiver.commit_heard = end;
+    catchup_on_append(g, m);
 }
 
 static void note_match(struct group *g, const struct message *m)

@@ -74,16 +74,26 @@ enum err group_transfer(struct group *g, node_id target)
     g->leader_transfer.to = to->id;
     g->leader_transfer.until_ms = group_now(g) + TRANSFER_MS;
     g->leader_transfer.sent_ms = 0;
+    g->leader_transfer.optional = false;
     g->host->leader_transfers.in_progress++;
     group_activate(g, TRANSFER_MS);
     group_run_later(g);
     return ERR_OK;
 }
 
+/* A transfer blocks appends until the target has the whole log. A few entries
+ * can take seconds while its disk is busy catching up other partitions. */
+static bool keeps_up(const struct group *g, const struct group_peer *to)
+{
+    return to->match >= group_last(g) ||
+           group_now(g) - in_sync_caught_up_ms(&to->in_sync) <
+               PREFERRED_LAG_MS + 2 * long_link_ms(g, to->node);
+}
+
 /* Sends TimeoutNow once the target has caught up, and repeats it until
  * leadership moves or the transfer times out; libraft would send it only once.
  * Appends are blocked meanwhile, so the transfer ends at once if the target
- * goes down. */
+ * goes down. An optional transfer also ends if the target falls behind. */
 static void transfer_tick(struct group *g)
 {
     struct group_peer *to = group_peer(g, g->leader_transfer.to);
@@ -92,7 +102,8 @@ static void transfer_tick(struct group *g)
     if (g->leader_transfer.to == 0)
         return;
     if (to == NULL || now > g->leader_transfer.until_ms ||
-        raft_host_is_down(g->host, to->node)) {
+        raft_host_is_down(g->host, to->node) ||
+        (g->leader_transfer.optional && !keeps_up(g, to))) {
         leader_transfer_end(g);
         return;
     }
@@ -158,28 +169,18 @@ static bool is_due(const struct group *g, const struct group_peer *to)
     return group_now(g) - t->preferred_since_ms >= PREFERRED_MS;
 }
 
-/* A transfer blocks appends until the target has the whole log. A few entries
- * can take seconds while its disk is busy catching up other partitions. */
-static bool keeps_up(const struct group *g, const struct group_peer *to)
-{
-    return to->match >= group_last(g) ||
-           group_now(g) - in_sync_caught_up_ms(&to->in_sync) <
-               PREFERRED_LAG_MS + 2 * long_link_ms(g, to->node);
-}
-
 /* Returns leadership to the preferred replica when it is eligible. */
 static void preferred_tick(struct group *g)
 {
     struct group_peer *to = better_leader(g);
     uint64_t now = group_now(g);
+    bool optional = group_leader_penalty(g, g->host->options.node) == 0;
     bool fit;
 
     if (to == NULL || g->leader_transfer.to != 0 ||
         !member_change_keeps(g, to->id))
         return;
-    fit =
-        may_take_over(g, to) &&
-        (keeps_up(g, to) || group_leader_penalty(g, g->host->options.node) > 0);
+    fit = may_take_over(g, to) && (!optional || keeps_up(g, to));
     if (!fit || g->leader_transfer.preferred_since_ms == 0)
         g->leader_transfer.preferred_since_ms = fit ? now : 0;
     if (!fit || !is_due(g, to) || !g->role.ready ||
@@ -187,8 +188,8 @@ static void preferred_tick(struct group *g)
         g->host->life != HOST_RUNNING)
         return;
     g->leader_transfer.preferred_since_ms = now;
-    if (group_transfer(g, to->node) != ERR_OK)
-        return; /* a later tick retries the transfer */
+    if (group_transfer(g, to->node) == ERR_OK) /* or a later tick retries */
+        g->leader_transfer.optional = optional;
 }
 
 void leader_transfer_resign(struct group *g)

@@ -17,6 +17,7 @@ struct leader_transfer {
     /* While the preferred replica cannot lead, the next eligible replica takes
      * over. */
     bool in_order;
+    bool optional; /* the leader has no penalty, and could go on leading */
 };
 
 struct host_leader_transfers {

@@ -395,13 +395,36 @@ bool raft_host_is_recovering(const struct raft_host *host)
     return env_now_ms(host->env) < host->catchup.recovering_until_ms;
 }
 
-static void note_progress(const struct transfer *t)
+static void note_progress(const struct group *g)
 {
-    struct raft_host *host = t->g->host;
+    struct raft_host *host = g->host;
 
-    if (!is_newcomer(t->g))
+    if (!is_newcomer(g))
         host->catchup.recovering_until_ms =
             env_now_ms(host->env) + RECOVERING_MS;
+}
+
+void catchup_on_recovered(struct group *g)
+{
+    g->catchup.catching_up = true;
+}
+
+/* Entries that were committed before they were sent are entries that the
+ * replica has missed. They count only until it first catches up, because a
+ * follower under heavy load receives such entries at any time. */
+void catchup_on_append(struct group *g, const struct message *append)
+{
+    struct group_catchup *c = &g->catchup;
+    bool missed = append->commit > append->prev_index;
+
+    if (!c->catching_up || append->n_entries == 0)
+        return;
+    if (missed)
+        c->missed_index = append->commit;
+    if (g->durable < c->missed_index)
+        note_progress(g);
+    else if (!missed)
+        c->catching_up = false;
 }
 
 static void fetch_again(struct fetch *f, bool have_bytes)
@@ -438,7 +461,7 @@ static void fetch_stored(struct fetch *f, enum err status)
         return;
     }
     t->written_ms = group_now(g);
-    note_progress(t);
+    note_progress(t->g);
     yield_to_smaller(t);
     transfer_step(t);
     resume_fetches(host);
@@ -974,7 +997,7 @@ void catchup_tick(struct raft_host *host)
 
         drop_failed(t);
         if (is_writing(t))
-            note_progress(t);
+            note_progress(t->g);
         if (is_stuck(t))
             transfer_end(t, "the disk is full");
         else

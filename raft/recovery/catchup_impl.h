@@ -34,10 +34,12 @@ struct group_catchup {
     uint64_t cut_position; /* in the WAL, of a truncation before the switch */
     struct disk_wait space_wait; /* for the state at `space_index` */
     uint64_t space_index;
+    uint64_t missed_index; /* the last entry committed without this replica */
     /* as leader */
     uint64_t lease_until_ms; /* a follower reads until then; 0: none does */
     uint32_t jobs;           /* of either side, with worker threads */
     bool has_suspect;
+    bool catching_up; /* from catchup_on_recovered to the first new entry */
 };
 
 /* The leader's view of one follower. */
@@ -169,6 +171,10 @@ void catchup_on_match(struct group *group, struct group_peer *peer);
 /* ---- follower ------------------------------------------------------------ */
 /* A leader offers its settled state. */
 void catchup_offered(struct group *group, const struct message *offer);
+/* The replica starts from stored state, after a restart or a transfer. */
+void catchup_on_recovered(struct group *group);
+/* A follower has accepted `append`. */
+void catchup_on_append(struct group *group, const struct message *append);
 /* New entries must not be taken: the transfer is about to switch. */
 bool catchup_blocks_entries(const struct group *group);
 /* Everything is received: the next settle round must take this group, with

@@ -291,6 +291,28 @@ START_TEST(leadership_returns)
 }
 END_TEST
 
+static void run_with_writes(int duration_ms)
+{
+    for (int ms = 0; ms < duration_ms; ms += 100) {
+        ck_assert_int_eq(lab_propose(lab, lab_leader(lab), "x"), ERR_OK);
+        lab_run(lab, 100);
+    }
+}
+
+/* Runs for 100 ms, in which A's disk completes no flush. */
+static void run_with_stalled_disk(void)
+{
+    lab_pass(lab, 100);
+    for (int at = A; at <= C; at++) {
+        lab_tick(lab, at);
+        if (at != A)
+            lab_sync(lab, at);
+        do
+            lab_turn(lab);
+        while (lab_deliver(lab, -1, -1, 0));
+    }
+}
+
 /* A lags by only a few entries, but its disk takes seconds for a flush. */
 START_TEST(leadership_waits_for_a_slow_disk)
 {
@@ -300,18 +322,51 @@ START_TEST(leadership_waits_for_a_slow_disk)
     lab_up(lab, A);
     for (int ms = 100; ms <= 10000; ms += 100) {
         ck_assert_int_eq(lab_propose(lab, leader, "x"), ERR_OK);
-        lab_pass(lab, 100);
-        for (int at = A; at <= C; at++) {
-            lab_tick(lab, at);
-            if (at != A || ms % 1800 == 0)
-                lab_sync(lab, at);
-            do
-                lab_turn(lab);
-            while (lab_deliver(lab, -1, -1, 0));
-        }
+        if (ms % 1800 == 0)
+            lab_sync(lab, A);
+        run_with_stalled_disk();
     }
     lab_run(lab, 8000);
     ck_assert_int_eq(lab_leader(lab), A);
+}
+END_TEST
+
+/* A's disk stalls just before leadership is due to return. */
+START_TEST(return_of_leadership_ends_when_the_disk_stalls)
+{
+    int blocked_ms = 0;
+
+    lab_crash(lab, A, 0);
+    lab_run(lab, 8000);
+    int leader = lab_leader(lab);
+    lab_up(lab, A);
+    while (group(leader)->leader_transfer.preferred_since_ms == 0)
+        lab_run(lab, 50);
+    run_with_writes(2800);
+    for (int ms = 0; ms < 4000; ms += 100) {
+        if (lab_propose(lab, leader, "x") != ERR_OK)
+            blocked_ms += 100;
+        run_with_stalled_disk();
+    }
+    ck_assert_int_gt(blocked_ms, 0);
+    ck_assert_int_le(blocked_ms, 1500); /* a second after its last heartbeat */
+    lab_run(lab, 8000);
+    ck_assert_int_eq(lab_leader(lab), A);
+}
+END_TEST
+
+START_TEST(recovers_while_it_receives_missed_entries)
+{
+    lab_crash(lab, A, 0);
+    lab_run(lab, 8000);
+    int leader = lab_leader(lab);
+    ck_assert_int_eq(lab_propose(lab, leader, "missed"), ERR_OK);
+    lab_run(lab, 100);
+    lab_up(lab, A);
+    lab_run(lab, 1000);
+    ck_assert(raft_host_is_recovering(group(A)->host));
+    run_with_writes(3000);
+    ck_assert(!raft_host_is_recovering(group(A)->host));
 }
 END_TEST
 
@@ -740,6 +795,8 @@ int main(void)
     tcase_add_test(tc, elects_when_a_vote_is_back);
     tcase_add_test(tc, leadership_returns);
     tcase_add_test(tc, leadership_waits_for_a_slow_disk);
+    tcase_add_test(tc, return_of_leadership_ends_when_the_disk_stalls);
+    tcase_add_test(tc, recovers_while_it_receives_missed_entries);
     tcase_add_test(tc, transfers);
     tcase_add_test(tc, transfer_is_lost);
     tcase_add_test(tc, transfer_to_one_that_goes);
