@@ -131,8 +131,8 @@ def test_a_huge_long_poll_does_not_keep_other_clients_out(build, port):
         request["topics"][0]["partitions"] = [{"partition": remote}] * 50000
         hog = Client(cluster)
         hog.send("fetch", 12, request)
-        # The leader evicts the poll. If the gateway has no memory for the response, it closes.
+        # The poll holds memory on both the gateway and the leader, and either may evict it first.
         with contextlib.suppress(Closed):
             hog.receive("fetch", 12)
-        assert "large pending requests hold memory" in cluster.log(2)
+        assert "large pending requests hold memory" in cluster.whole_log(1, 2)
         assert produced(Client(cluster, 3).produce("idle", b"x" * 9000, [remote])) == {remote: 0}
