@@ -5,6 +5,7 @@ import re
 import shutil
 import signal
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -104,3 +105,18 @@ def test_two_lost_disks(cluster: Members) -> None:
     follow(cluster, [f"node replace-disk {node} --lose-data" for node in (1, 2)], 1, 2)
     follow(cluster, ["partition force-recover __consumer_offsets orders", "topic delete single"])
     check_recovered(cluster)
+
+
+def test_replace_disk_waits_for_the_new_directory(build: str, port: int) -> None:
+    """Until its old session expires, a broker that starts again is listed as up."""
+    with Members(build, 3, port, [TOLERATE_STALLS, "shards=1"], dev=False) as cluster:
+        cluster.wait_voters([1, 2, 3])
+        cluster.end(3)
+        shutil.rmtree(cluster.path(3, "data"))
+        cluster.wait_state(3, "down")
+        with ThreadPoolExecutor() as pool:
+            replaced = pool.submit(cluster.call, "node replace-disk 3 --yes --wait 120")
+            cluster.wait_log(1, "broker.disk.replace=once")
+            cluster.restart(3)
+            replaced.result()
+        assert "joining the cluster" in cluster.log(3)

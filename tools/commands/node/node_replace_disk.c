@@ -23,6 +23,8 @@
 #define LOOK_MS 500
 #define PROBE_MS 2000
 #define CALL_MS 10000
+/* Longer than a broker's session, at the default timeouts. */
+#define OLD_SESSION_MS 10000
 
 const struct cli_option node_replace_disk_options[] = {
     CLI_CLIENT_OPTIONS,
@@ -113,15 +115,20 @@ static void show(struct status_line *line, const struct move_watch *moves,
 }
 
 /* Polls once and shows the progress. Returns whether the broker has caught
- * up. */
+ * up. Until its old session expires, a broker that still waits to rejoin is
+ * listed as up, but does not respond. After `expired_ms`, such a broker is
+ * merely unreachable from here. */
 static bool is_done(const struct cli *cli, struct status_line *line,
-                    struct move_watch *moves, int32_t id)
+                    struct move_watch *moves, int32_t id, int64_t expired_ms)
 {
     struct nodes nodes;
     if (!nodes_query_moves(cli, CALL_MS, &nodes)) {
         return false;
     }
-    const struct node *n = nodes_find(&nodes, id);
+    struct node *n = nodes_find(&nodes, id);
+    if (n != NULL && n->settings.silent && cli_now_ms() < expired_ms) {
+        n->up = false;
+    }
     json_t *rows = missing(&nodes, id);
     bool done = n != NULL && n->up && json_array_size(rows) == 0;
     if (n != NULL && !done && n->up) {
@@ -139,13 +146,14 @@ static int watch(const struct cli *cli, int32_t id)
 {
     int64_t end = cli_has(cli, "wait") ? cli_now_ms() + client_patience_ms(cli)
                                        : INT64_MAX;
+    int64_t expired_ms = cli_now_ms() + OLD_SESSION_MS;
     struct status_line line;
     struct move_watch moves = {0};
     status_line_begin(&line, cli);
-    bool done = is_done(cli, &line, &moves, id);
+    bool done = is_done(cli, &line, &moves, id, expired_ms);
     while (!done && cli_now_ms() < end) {
         loop_sleep(LOOK_MS);
-        done = is_done(cli, &line, &moves, id);
+        done = is_done(cli, &line, &moves, id, expired_ms);
     }
     status_line_end(&line, done);
     move_watch_free(&moves);
