@@ -152,7 +152,7 @@ def test_later_parts_do_not_overtake_one_that_needs_the_whole_machine(project):
 
 
 def test_a_release_run_resumes_but_does_not_count_as_full_size(project):
-    in_turns = {"b": Kind.BENCHMARK}
+    in_turns = dict.fromkeys("ab", Kind.BENCHMARK)
     project.define(in_turns, a="true", b="false")
     assert project.run("test-release") == (1, ["a", "b"])
     project.define(in_turns, a="true", b="true")
