@@ -301,7 +301,8 @@ class Monitoring:
             said.update(text.splitlines()[:-1])
             return status == 200
         until(is_ready, lambda: "it said %r" % said, 60, 0.01)
-        expect(any("lines/" in line for line in said),
+        # Only the first three are named, and __consumer_offsets may catch up last.
+        expect(any("lines/" in line or "__consumer_offsets/" in line for line in said),
                "no replica was named: %r" % said)
         for node in (1, 2):  # leaders know; others hear of it a moment later
             c = messages.Connection("127.0.0.1", self.cluster.port + node - 1,
