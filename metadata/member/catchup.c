@@ -120,7 +120,9 @@ static enum err receive_begin(void *sm, log_index index, raft_term_t term,
         ref.index.v > index.v) {
         return ERR_INVALID;
     }
-    if (ref.index.v != m->transfer.receiving.index.v ||
+    /* A range that the previous leader did not deliver has left a gap. */
+    if (m->transfer.received != m->transfer.receive_next ||
+        ref.index.v != m->transfer.receiving.index.v ||
         ref.crc != m->transfer.receiving.crc ||
         ref.size != m->transfer.receiving.size) {
         m->transfer.receiving = ref;
