@@ -128,35 +128,64 @@ static void first_block_write(const struct wal_erase_piece *piece,
     wal_flush_seal(block, &header);
 }
 
-static bool is_on_disk(const struct wal_erase_piece *piece, const uint8_t *data)
+/* The caller frees it. */
+static uint8_t *erased_image(const struct wal_erase_piece *piece, uint64_t from,
+                             uint64_t bytes)
 {
+    uint8_t *data = mem_alloc_aligned(WAL_BLOCK, bytes);
+    memset(data, 0, bytes);
+    if (from == 0 && piece->generation != 0) {
+        first_block_write(piece, data);
+    }
+    return data;
+}
+
+static bool is_on_disk(const struct wal_erase_piece *piece)
+{
+    uint8_t *data = erased_image(piece, piece->from, piece->bytes);
     uint8_t *found = mem_alloc_aligned(WAL_BLOCK, piece->bytes);
     size_t got = 0;
+    /* After a failed fsync, the page cache has bytes that the disk lacks. */
+    env_file_evict(piece->file->file, piece->from, piece->bytes);
     bool same = env_file_pread(piece->file->file, found, piece->bytes,
                                piece->from, &got) == ERR_OK &&
                 got == piece->bytes && memcmp(found, data, got) == 0;
     mem_free_aligned(found);
+    mem_free_aligned(data);
     return same;
+}
+
+/* Overwrites the file durably, from the end of the piece down to `from`. */
+static enum err erase_down_to(const struct wal_erase_piece *piece,
+                              uint64_t from)
+{
+    enum err e = ERR_OK;
+    for (uint64_t end = piece->from + piece->bytes;
+         e == ERR_OK && end > from;) {
+        uint64_t bytes = wal_min(end - from, PIECE_BYTES);
+        end -= bytes;
+        struct iovec iov = {erased_image(piece, end, bytes), bytes};
+        e = env_file_pwritev(piece->file->file, &iov, 1, end, true);
+        mem_free_aligned(iov.iov_base);
+    }
+    return e;
 }
 
 static void piece_run(struct env_work *work)
 {
     struct wal_erase_piece *piece = work->arg;
-    uint8_t *data = mem_alloc_aligned(WAL_BLOCK, piece->bytes);
-    struct iovec iov = {data, piece->bytes};
-    memset(data, 0, piece->bytes);
-    if (piece->from == 0 && piece->generation != 0) {
-        first_block_write(piece, data);
-    }
-    piece->written = !piece->compare || !is_on_disk(piece, data);
+    piece->written = !piece->compare || !is_on_disk(piece);
     if (piece->written) {
-        piece->status =
-            env_file_pwritev(piece->file->file, &iov, 1, piece->from, true);
+        piece->status = erase_down_to(piece, piece->from);
     }
     if (piece->syncs && piece->status == ERR_OK) {
         piece->status = env_file_sync(piece->file->file);
     }
-    mem_free_aligned(data);
+    /* The disk may go on returning zeros that it has not stored, and the next
+     * start would trust them. The first error still counts. */
+    if (piece->status != ERR_OK && !err_is_shortage(piece->status)) {
+        (void)erase_down_to(piece, piece->syncs ? 0 : piece->from);
+    }
 }
 
 static void piece_erased(struct wal *wal, const struct wal_erase_piece *piece)
@@ -186,6 +215,7 @@ static void piece_done(struct env_work *work)
         piece_erased(wal, piece);
     } else if (err_is_shortage(piece->status)) { /* with copy-on-write */
         piece->next_ms = part_from_now(wal, PATIENCE_PART);
+        piece->file->residue.unknown = false; /* the retry must not compare */
     } else {
         env_fatal(wal->env,
                   "cannot write WAL file %s/wal-%08u.log at byte %llu: %s",

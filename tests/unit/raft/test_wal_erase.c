@@ -144,20 +144,57 @@ static bool is_erasing(void *arg)
 
 /* The process dies between writing zeros and their fsync. The next one reads
  * zeros, but a power loss would bring the records back. */
-TEST(test_wal_erase__killed_while_erasing)
+static void kill_while_erasing(const struct sample *sample)
 {
     char path[256];
-    begin(ERASE_MS);
-    struct sample sample = append(0, 400000);
-    snprintf(path, sizeof path, "%s", holder(&sample));
+    snprintf(path, sizeof path, "%s", holder(sample));
     ck_assert_ptr_nonnull(strstr(path, ".log"));
     ck_assert(sim_run_while_not(m.sim, is_erasing, NULL, 1000 * DEADLINE_US));
     sim_node_call(m.node, 0, call_write_zeros, path);
     model_crash(&m, SIM_KILL);
     ck_assert_int_eq(model_open(&m), ERR_OK);
+}
+
+TEST(test_wal_erase__killed_while_erasing)
+{
+    begin(ERASE_MS);
+    struct sample sample = append(0, 400000);
+    kill_while_erasing(&sample);
     model_run_us(&m, DEADLINE_US);
     ck_assert_str_eq(holder(&sample), "");
     end();
+}
+
+static void on_fatal(void *died, struct sim_node *node, const char *line)
+{
+    (void)node, (void)line;
+    *(bool *)died = true;
+}
+
+/* Each fsync fails in turn. Its zeros stay readable, but are not durable. */
+TEST(test_wal_erase__after_a_failed_fsync, 0, 2)
+{
+    bool died = true;
+    for (uint64_t n = 1; died; n++) {
+        begin(ERASE_MS);
+        struct sample sample = append(0, 400000);
+        if (_i == 1) {
+            kill_while_erasing(&sample);
+        }
+        died = false;
+        sim_on_fatal(m.sim, on_fatal, &died);
+        sim_disk_fail_nth(m.node, SIM_DISK_SYNC, n);
+        model_run_us(&m, DEADLINE_US);
+        sim_disk_fail_nth(m.node, SIM_DISK_SYNC, 0);
+        ck_assert(died || n > 2);
+        if (died) {
+            sim_node_restart(m.node);
+            ck_assert_int_eq(model_open(&m), ERR_OK);
+            model_run_us(&m, DEADLINE_US);
+        }
+        ck_assert_str_eq(holder(&sample), "");
+        end();
+    }
 }
 
 /* Later generations never reach the end of the files that a burst has used. */
