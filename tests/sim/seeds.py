@@ -31,11 +31,16 @@ NAMES = ("events", "hours", "acknowledged", "read", "faults", "restarts",
 
 
 def listed(form):
-    """The seeds that once failed, in their order."""
+    """The seeds that once failed, in their order, each with its NAME=VALUE options."""
+    seeds = []
     with open(LIST) as f:
-        found = [re.match(r"(\d+)([ a-z]*)#", line) for line in f]
-    return list(dict.fromkeys(int(m[1]) for m in found
-                              if m and m[2].split() == form))
+        for line in f:
+            if not (words := line.partition("#")[0].split()):
+                continue
+            seed = int(words[0])
+            if [word for word in words[1:] if "=" not in word] == form:
+                seeds.append((seed, tuple(word for word in words if "=" in word)))
+    return list(dict.fromkeys(seeds))
 
 
 def complaint(text):
@@ -117,10 +122,10 @@ class Runs:
         self.sums = dict.fromkeys(NAMES, 0.0)
         self.seeds = self.violations = 0
 
-    def once(self, seed):
+    def once(self, seed, form):
         # The limit is on CPU time, because seeds run at a low priority beside other tests.
         limited = ["prlimit", f"--cpu={SEED_SECONDS}:", self.program]
-        run = subprocess.run([*limited, str(seed), *self.form], text=True,
+        run = subprocess.run([*limited, str(seed), *form], text=True,
                              capture_output=True, errors="replace")
         if run.returncode == -signal.SIGXCPU:
             return None, f"no end after {SEED_SECONDS} s of CPU time"
@@ -129,27 +134,28 @@ class Runs:
         # the first line is the plan
         return numbers(run.stdout.split("\n", 1)[1]), None
 
-    def fails(self, seed, why):
-        cut = " ".join(shrink(self.program, seed, self.form))
+    def fails(self, seed, form, why):
+        cut = " ".join(shrink(self.program, seed, form))
         with self.lock:
             self.violations += 1
             print(f"seed {seed}: {why}\nreplay: make sim SEED={seed}"
-                  + (f" CUT='{' '.join(self.form)}'" if self.form else "")
+                  + (f" CUT='{' '.join(form)}'" if form else "")
                   + (f"\nsmaller: make sim SEED={seed} CUT=\"{cut}\""
                      if cut else ""), flush=True)
 
-    def run(self, seed):
+    def run(self, seed, options):
         if self.violations >= FAILURES_MAX:
             return
-        result, why = self.once(seed)
+        form = [*self.form, *options]
+        result, why = self.once(seed, form)
         if why is not None:
-            self.fails(seed, why)
+            self.fails(seed, form, why)
             return
         done, hash_ = result
         if seed % AGAIN == 0:
-            again, why = self.once(seed)
+            again, why = self.once(seed, form)
             if why is not None or again[1] != hash_:
-                self.fails(seed, why or f"hash {hash_}, then {again[1]}")
+                self.fails(seed, form, why or f"hash {hash_}, then {again[1]}")
                 return
         with self.lock:
             self.seeds += 1
@@ -163,11 +169,11 @@ def main():
     form = [word for word in ("brief", "gateway", "queues", "corrupt", "tier", "registers")
             if word in sys.argv[4:]]
     seeds = [] if "no-regressions" in sys.argv[4:] else listed(form)
-    seeds += [s for s in range(first, first + count) if s not in seeds]
+    seeds += [(s, ()) for s in range(first, first + count) if (s, ()) not in seeds]
     runs = Runs(program, form)
     cores = len(os.sched_getaffinity(0))
     with concurrent.futures.ThreadPoolExecutor(cores) as pool:
-        list(pool.map(runs.run, seeds))
+        list(pool.map(lambda case: runs.run(*case), seeds))
     sums = runs.sums
     reached = {**sums, "seeds": runs.seeds, "days": sums["hours"] / 24}
     missed = [f"{name} {reached[name]:.2f} of {aim}"
