@@ -1,5 +1,6 @@
 """What is to move is told as plans, which are paused, limited and taken back; and
 what a dead broker had is made anew, where that is wanted."""
+import glob
 import os
 import re
 import shutil
@@ -14,6 +15,7 @@ from members import TOLERATE_FULL_DISK, TOLERATE_STALLS
 
 NOT_FOUND, USAGE, TIMED_OUT = 3, 2, 124
 LINES, WIDTH = 30000, 1000
+CROWD_BYTES = 150000
 
 
 class Plans:
@@ -150,9 +152,10 @@ class Plans:
         self.cluster.call("partition move behind --to 1,2,3 --wait 60")
         large = os.path.join(self.cluster.data, "large")  # more small transfers would fit
         with open(large, "w", encoding="ascii") as file:
-            file.write(("x" * 999 + "\n") * 150)
+            file.write("x" * CROWD_BYTES + "\n")
         for partition in range(70):
             self.cluster.call(f"produce many -p {partition} -l {large}")
+        comes_to(self.flushed_crowd, lambda count: count == 70)  # a stop may leave some in the WAL
         c.end(1, signal.SIGTERM)  # so that they are in files only
         c.restart(1)
         self.cluster.call("cluster health --until-healthy --wait 60")
@@ -169,6 +172,11 @@ class Plans:
         self.cluster.call("topic delete many --yes")
         self.cluster.call("topic delete behind --yes")
         self.cluster.call("plan limit auto")
+
+    def flushed_crowd(self):
+        """The partitions of `many` whose record is in a segment."""
+        segments = glob.glob(self.cluster.path(1, "data/partitions/many-*/*.log"))
+        return sum(os.path.getsize(path) >= CROWD_BYTES for path in segments)
 
     def transfers(self, node):
         """Those in progress. A small one logs its cancellation, but not its start."""
