@@ -17,6 +17,7 @@ found is kept there too (results.json), by defect, check and commit: one that
 was ended goes on where it was, and --since COMMIT takes over what was found at
 an earlier commit, which the table then tells."""
 import argparse
+import contextlib
 import copy
 import hashlib
 import json
@@ -43,6 +44,8 @@ LIST = os.path.join(ROOT, "tests", "fault", "mutants.txt")
 PAGE = os.path.join(ROOT, "tests", "fault", "mutants.md")
 PAGE_TABLE = "| defect | detected by | first failure |\n| --- | --- | --- |\n"
 FIRST_PORT = int(os.environ.get("FLOTILLA_TEST_PORT", 21000))
+# A check with real brokers may use the whole range of ports, so one runs at a time.
+PORTS_LOCK = threading.Lock()
 KINDS = ("unit", "crash", "sim", "chaos", "real")
 # What a kind of check does where the defect names none of it.
 USUAL = {"crash": ["crash:1000"], "sim": ["raft:10", "whole:2"]}
@@ -79,9 +82,9 @@ class Mutant:
 
 
 class Verdict:
-    def __init__(self, check, result, seconds, how=""):
+    def __init__(self, check, result, seconds, how="", output=""):
         self.check, self.result = check, result
-        self.seconds, self.how = seconds, how
+        self.seconds, self.how, self.output = seconds, how, output
 
     def killed(self):
         return self.result in ("fails", "hangs")
@@ -195,7 +198,7 @@ def programs_of(check):
                              else check.partition(":")[0])]
 
 
-def command_of(check, port):
+def command_of(check):
     name, _, n = check.partition(":")
     # A slow machine must not count as a detection: run() limits CPU time instead.
     env = dict(os.environ, CK_FORK="yes", CK_TIMEOUT_MULTIPLIER="1000",
@@ -208,10 +211,9 @@ def command_of(check, port):
         return [sys.executable, "jepsen/run.py", "--time", "30", "--seed", "1",
                 "--pace", "fast", "--nemesis", n], env
     if name == "pytest":
-        env["FLOTILLA_TEST_PORT"] = str(port)
         return [sys.executable, "-m", "pytest", "-qx", "tests/integration/" + n], env
     if name == "access":
-        return [sys.executable, "tests/protocol/access_table.py", "--port", str(port),
+        return [sys.executable, "tests/protocol/access_table.py", "--port", str(FIRST_PORT),
                 "--only", n], env
     if name == "crash":
         env["N"] = n
@@ -246,14 +248,15 @@ def how_of(text):
 def run(tree, check, cpu_max):
     """A check against what is built in the tree: a Verdict. Too much of the
     processor's time, or of real time with nothing done, is a hang."""
-    command, env = command_of(check, FIRST_PORT + 100 * int(os.path.basename(tree)))
+    command, env = command_of(check)
     wall_max = CHAOS_S if kind_of(check) == "chaos" else 300 + 20 * cpu_max
 
     def limit():
         if kind_of(check) != "chaos":
             seconds = int(cpu_max) + 1
             resource.setrlimit(resource.RLIMIT_CPU, (seconds, seconds + 5))
-    with tempfile.TemporaryFile() as out:
+    ports = PORTS_LOCK if kind_of(check) == "real" else contextlib.nullcontext()
+    with ports, tempfile.TemporaryFile() as out:
         p = subprocess.Popen(command, cwd=tree, env=env, stdout=out,
                              stderr=subprocess.STDOUT, preexec_fn=limit,
                              process_group=0)
@@ -273,12 +276,12 @@ def run(tree, check, cpu_max):
     seconds = usage.ru_utime + usage.ru_stime
     if late or p.returncode == -signal.SIGXCPU or "Killed by signal 24" in \
             text or "signal 24 " in text:
-        return Verdict(check, "hangs", seconds)
+        return Verdict(check, "hangs", seconds, output=text)
     if p.returncode == 2 and kind_of(check) == "chaos":
         return Verdict(check, "impossible", seconds)
     if p.returncode == 0:
         return Verdict(check, "passes", seconds)
-    return Verdict(check, "fails", seconds, how_of(text))
+    return Verdict(check, "fails", seconds, how_of(text), text)
 
 
 class Baseline:
@@ -309,8 +312,8 @@ class Baseline:
                 self.seconds[check] = verdict.seconds
             else:
                 self.failing.append(check)
-                print("error: %s %s without a defect: %s; it is left out" % (
-                    check, verdict.result, verdict.how), flush=True)
+                print("error: %s %s without a defect: %s; it is left out\n%s" % (
+                    check, verdict.result, verdict.how, verdict.output[-4000:]), flush=True)
 
     def order(self, checks):
         return sorted((c for c in checks if c in self.seconds),
