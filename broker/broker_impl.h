@@ -10,6 +10,7 @@
 #include "broker/disk/data_dirs.h"
 #include "broker/disk/layout.h"
 #include "broker/peers/peer_history.h"
+#include "broker/shard/copy_rate.h"
 #include "broker/shard/shard.h"
 #include "broker/shard/shard_disks.h"
 #include "broker/peers/start_check.h"
@@ -51,7 +52,7 @@ struct broker {
     struct store_monitor *store_monitor;
     struct self_check *self_check; /* self_check.h */
     atomic_bool store_usable;      /* the verdict of store_monitor */
-    _Atomic uint64_t slow, busy;   /* a bit for each shard: copy_rate.h */
+    struct broker_producers producers;
     struct move_limits move_limits;
     struct rate_limit *relocation_limit; /* disk/relocations.h */
     void *front_shared;

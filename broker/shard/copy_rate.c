@@ -1,5 +1,6 @@
 #include "broker/shard/copy_rate.h"
 
+#include "base/assert.h"
 #include "base/mem.h"
 #include "broker/broker_impl.h"
 #include "broker/peers/peer_status.h"
@@ -90,43 +91,58 @@ void copy_rate_sample(struct copy_rate *copy_rate,
 struct shard_copy_rate {
     struct broker_shard *shard;
     struct env_timer timer;
-    struct copy_rate copy_rate;
+    struct histogram shared;    /* what the shard has added to the broker's */
+    struct copy_rate copy_rate; /* used on shard 0 only */
 };
 
-static void set_shard_flag(_Atomic uint64_t *shards,
-                           const struct broker_shard *s, bool is)
+/* One of many shards may have too few requests for a percentile, so the broker
+ * judges those of all its shards together. */
+static void share_latencies(struct shard_copy_rate *p)
 {
-    uint64_t bit = UINT64_C(1) << s->index;
-    if (is) {
-        atomic_fetch_or(shards, bit);
-    } else {
-        atomic_fetch_and(shards, ~bit);
+    struct broker *b = p->shard->broker;
+    const struct histogram *now = b->options.front->produced != NULL
+                                      ? b->options.front->produced(p->shard)
+                                      : NULL;
+    for (int i = 0; now != NULL && i <= HISTOGRAM_STEPS; i++) {
+        if (now->counts[i] != p->shared.counts[i]) {
+            atomic_fetch_add(&b->producers.counts[i],
+                             now->counts[i] - p->shared.counts[i]);
+            p->shared.counts[i] = now->counts[i];
+        }
+    }
+}
+
+static void adapt_rate(struct shard_copy_rate *p)
+{
+    struct broker_shard *s = p->shard;
+    struct broker *b = s->broker;
+    const struct image_move *const *moves = NULL;
+    struct histogram produced = {0};
+    uint64_t rate = p->copy_rate.rate;
+    ASSERT(s->index == 0);
+    for (int i = 0; i <= HISTOGRAM_STEPS; i++) {
+        produced.counts[i] = atomic_load(&b->producers.counts[i]);
+    }
+    copy_rate_sample(
+        &p->copy_rate, &produced,
+        (struct copy_rate_peers){
+            .moves = image_moves(s->image, &moves) > 0,
+            .uncommitted = atomic_exchange(&b->move_limits.reached, false),
+            .others_produce = peer_status_any_busy(s->peer_status),
+            .others_wait = peer_status_any_slow(s->peer_status)});
+    atomic_store(&b->producers.slow, p->copy_rate.slow);
+    atomic_store(&b->producers.busy, p->copy_rate.busy > 0);
+    if (p->copy_rate.rate != rate) {
+        shard_limit_newcomers(s);
     }
 }
 
 static void on_tick(struct env_timer *timer)
 {
-    static const struct histogram none;
     struct shard_copy_rate *p = timer->arg;
-    struct broker_shard *s = p->shard;
-    struct broker *b = s->broker;
-    const struct image_move *const *moves = NULL;
-    const struct histogram *produced = b->options.front->produced != NULL
-                                           ? b->options.front->produced(s)
-                                           : NULL;
-    uint64_t rate = p->copy_rate.rate;
-    bool reached =
-        s->index == 0 && atomic_exchange(&b->move_limits.reached, false);
-    copy_rate_sample(&p->copy_rate, produced != NULL ? produced : &none,
-                     (struct copy_rate_peers){
-                         .moves = image_moves(s->image, &moves) > 0,
-                         .uncommitted = reached,
-                         .others_produce = peer_status_any_busy(s->peer_status),
-                         .others_wait = peer_status_any_slow(s->peer_status)});
-    set_shard_flag(&b->slow, s, p->copy_rate.slow);
-    set_shard_flag(&b->busy, s, p->copy_rate.busy > 0);
-    if (s->index == 0 && p->copy_rate.rate != rate) {
-        shard_limit_newcomers(s);
+    share_latencies(p);
+    if (p->shard->index == 0) {
+        adapt_rate(p);
     }
     env_timer_start(timer, COPY_RATE_MS);
 }
@@ -163,10 +179,10 @@ uint64_t copy_rate_current(const struct broker_shard *s)
 
 bool copy_rate_is_slow(const struct broker *b)
 {
-    return atomic_load(&b->slow) != 0;
+    return atomic_load(&b->producers.slow);
 }
 
 bool copy_rate_is_busy(const struct broker *b)
 {
-    return atomic_load(&b->busy) != 0;
+    return atomic_load(&b->producers.busy);
 }

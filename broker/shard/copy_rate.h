@@ -8,6 +8,8 @@
 #ifndef BROKER_SHARD_COPY_RATE_H
 #define BROKER_SHARD_COPY_RATE_H
 
+#include <stdatomic.h>
+
 #include "base/env/env.h"
 #include "base/histogram.h"
 
@@ -29,7 +31,7 @@ struct copy_rate {
 struct copy_rate_peers {
     bool moves;          /* replicas are moving */
     bool uncommitted;    /* the rate limit held back incoming replicas */
-    bool others_produce; /* other brokers or shards have producers */
+    bool others_produce; /* other brokers have producers */
     bool others_wait;
 };
 void copy_rate_init(struct copy_rate *copy_rate);
@@ -39,6 +41,12 @@ void copy_rate_sample(struct copy_rate *copy_rate,
                       struct copy_rate_peers around);
 
 /* ---- per-shard state ----------------------------------------------------- */
+/* A broker's producers, shared by its shards. */
+struct broker_producers {
+    _Atomic uint64_t counts[HISTOGRAM_STEPS + 1]; /* cumulative latencies */
+    atomic_bool slow, busy;
+};
+
 struct broker;
 struct broker_shard;
 void copy_rate_start(struct broker_shard *s);
@@ -46,9 +54,9 @@ void copy_rate_stop(struct broker_shard *s);
 void copy_rate_free(struct broker_shard *s);
 /* The broker's copy rate. Call it on shard 0. */
 uint64_t copy_rate_current(const struct broker_shard *s);
-/* Whether producers are delayed on any shard. */
+/* Whether the broker's producers are delayed. */
 bool copy_rate_is_slow(const struct broker *b);
-/* Whether any shard has producers. */
+/* Whether the broker has producers. */
 bool copy_rate_is_busy(const struct broker *b);
 
 #endif

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "broker/broker_impl.h"
 #include "broker/shard/copy_rate.h"
+#include "net/front.h"
 #include "partition/partition_impl.h"
 #include "partition/record/batch.h"
 #include "tests/unit/support/runner/test.h"
@@ -19,6 +20,7 @@
 static struct sim *sim;
 static struct unit_broker units[BROKERS];
 static char properties[BROKERS][512];
+static const struct broker_front *front; /* NULL: net_front */
 static int unacknowledged;
 static uint64_t longest_wait_ns;
 
@@ -39,8 +41,8 @@ static void begin(unsigned n_shards, const char *settings)
                  "peer.listener=b%d:9093\nlog.dirs=/data\n"
                  "seeds=b0:9093,b1:9093,b2:9093\nwal.file.bytes=1048576\n%s",
                  i + 1, i, i, settings);
-        units[i] = (struct unit_broker){.n_shards = n_shards,
-                                        .properties = properties[i]};
+        units[i] = (struct unit_broker){
+            .n_shards = n_shards, .front = front, .properties = properties[i]};
         unit_broker_start(sim, name, &units[i]);
     }
     ck_assert(sim_run_while_not(sim, all_ready, NULL, 60 * SIM_S));
@@ -362,6 +364,41 @@ TEST(test_busy_disks__a_move_overtakes_producers)
         ck_assert(i != 10 || !nothing_moves(NULL));
     }
     ck_assert(nothing_moves(NULL));
+    sim_free(sim);
+}
+
+static struct histogram latencies[BROKERS][16];
+static uint64_t latency_ms;
+
+/* The first broker gets 32 requests in each sample, spread over its shards. */
+static const struct histogram *scripted_latencies(const struct broker_shard *s)
+{
+    node_id node = broker_node(s->broker);
+    struct histogram *h = &latencies[node - 1][s->index];
+    for (unsigned i = 0; node == 1 && i < 32 / broker_n_shards(s->broker);
+         i++) {
+        histogram_add(h, latency_ms * SIM_MS);
+    }
+    return h;
+}
+
+/* 24 MB take under a second without producers, and 6 s at the lowest rate. */
+TEST(test_busy_disks__a_move_yields_to_producers_on_any_shards, 0, 2)
+{
+    static struct broker_front scripted;
+    scripted = net_front;
+    scripted.produced = scripted_latencies;
+    front = &scripted;
+    latency_ms = 5;
+    begin(_i == 0 ? 1 : 16, "");
+    unit_broker_create(sim, &units[0], "t", 1);
+    move_to_first(1);
+    sim_run_for(sim, SIM_S);
+    fill(1, 24 * MB);
+    sim_run_for(sim, 5 * SIM_S);
+    latency_ms = 100;
+    ck_assert_uint_gt(move_to_first(2), 5 * SIM_S);
+    front = NULL;
     sim_free(sim);
 }
 
