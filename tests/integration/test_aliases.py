@@ -3,9 +3,11 @@
 import json
 import os
 import shlex
+import time
 from collections.abc import Callable
 from pathlib import Path
 
+from backup_cluster import SteppedCluster
 from command_line import tool
 from harness import capture
 from members import Members
@@ -146,3 +148,12 @@ def test_a_session_in_the_words_of_other_tools(start_cluster: Start, tmp_path: P
     ]
     for line in suggested:
         run(line)
+
+
+def test_the_timeout_applies_to_each_of_several_names(build: str, first_port: int) -> None:
+    create_topics, names = 19, "abcdefgh"
+    with SteppedCluster(build, first_port + 100) as cluster:
+        cluster.hook = lambda api, _: time.sleep(api == create_topics)  # a slow controller
+        done = tool(cluster, f"topic create {' '.join(names)} --wait 7 -b {cluster.gateway}")
+    assert done.returncode == 0, done.stderr
+    assert done.stdout == "".join(f"{name} created\n" for name in names)

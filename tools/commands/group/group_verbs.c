@@ -181,6 +181,7 @@ static int describe_given(struct cli *cli)
 {
     int status;
     (void)cli_output(cli);
+    client_restart_timeout();
     if (cli_has(cli, "every-group")) {
         return describe_all(cli);
     }

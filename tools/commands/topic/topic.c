@@ -134,6 +134,7 @@ static int create_one(struct cli *cli)
     struct arena arena = {0};
     struct create_topics_request_topic topic = new_topic(cli, &arena);
     cli_output(cli);
+    client_restart_timeout();
     if (client_meet(cli, &status)) {
         status = create(cli, &topic, &arena);
     }
@@ -488,6 +489,7 @@ static int describe_given(struct cli *cli)
 {
     int status = EXIT_FAILED;
     cli_output(cli);
+    client_restart_timeout();
     const struct metadata_response *m = client_metadata(cli, &status);
     if (m != NULL) {
         status = describe(cli, m);
