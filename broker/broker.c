@@ -246,6 +246,12 @@ static bool metadata_loses_packets(void *arg)
                .cause == FITNESS_PACKET_LOSS;
 }
 
+static bool metadata_has_producers(void *arg)
+{
+    const struct broker *b = arg;
+    return peer_status_any_busy(b->shards[0]->peer_status);
+}
+
 static const struct metadata_ops metadata_callbacks = {
     .applied = broker_image_apply,
     .elected = metadata_elected,
@@ -254,6 +260,7 @@ static const struct metadata_ops metadata_callbacks = {
     .config = metadata_config,
     .out_of_service = metadata_out_of_service,
     .loses_packets = metadata_loses_packets,
+    .has_producers = metadata_has_producers,
 };
 
 #define LISTENER_TEXT (CONFIG_LISTENER_NAME_MAX + LIMIT_ADDRESS + 16)

@@ -79,6 +79,9 @@
 #define LIMIT_MOVE_BYTES (512 << 20)
 #define LIMIT_LARGE_MOVES 16
 #define LIMIT_SMALL_MOVES 1024
+/* While producers are active, at most this many moves that repair nothing. Each
+ * costs every shard processor time, however few bytes it copies. */
+#define LIMIT_OPTIONAL_MOVES 128
 /* How long a move's destination may be down, as for a restart, before another
  * broker is chosen. */
 #define LIMIT_DRAIN_AWAY_MS 120000

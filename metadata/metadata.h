@@ -75,6 +75,8 @@ struct metadata_ops {
     bool (*out_of_service)(void *arg, node_id node);
     /* Whether this broker's links lose packets. Set with out_of_service. */
     bool (*loses_packets)(void *arg);
+    /* Whether producers are active on any broker. NULL: never. */
+    bool (*has_producers)(void *arg);
 };
 
 /* Reads the identity of the directory (metadata/member/identity.h), opens the

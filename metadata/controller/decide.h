@@ -38,10 +38,11 @@ struct decide {
     bool (*awaited)(void *arg, const struct image_broker *broker);
     /* Its number of shards, or 0 if not known; NULL: none is known. */
     unsigned (*shards)(void *arg, const struct image_broker *broker);
-    void *usable_arg; /* of all six */
-    bool paused;      /* nothing begins to move by itself */
-    bool evens;       /* balance.h, without being asked */
-    bool relieves;    /* as `evens`, but only for disks that fill up */
+    void *usable_arg;   /* of all six */
+    bool paused;        /* nothing begins to move by itself */
+    bool evens;         /* balance.h, without being asked */
+    bool relieves;      /* as `evens`, but only for disks that fill up */
+    bool has_producers; /* on any broker; set only for the automatic work */
     /* The brokers' disk reports; NULL: none. Planning keeps its memory of
      * filling disks and stalled moves there (move_space.h). */
     struct cluster_disks *disks;

@@ -164,6 +164,8 @@ static void relocate(struct metadata *m)
     d.usable_arg = m;
     d.wall_ms = env_wall_ms(m->env);
     d.expiry = env_expiry_time(m->env);
+    d.has_producers =
+        m->ops->has_producers != NULL && m->ops->has_producers(m->arg);
     apply_replica_policy(m, &d);
     apply_disk_reports(m, &d);
     /* Another round follows a purge at once: for the remaining topics, or else

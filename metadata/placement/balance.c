@@ -232,8 +232,9 @@ void decide_balance(struct decide *d)
         return;
     }
     decide_load_brokers(d);
-    int64_t room = decide_move_room(d, NULL);
-    if (cancel_stalled_moves(d, false) || relieve_disks(d, room) ||
+    int64_t room = decide_move_room(d, MOVE_OPTIONAL, NULL);
+    if (cancel_stalled_moves(d, false) ||
+        relieve_disks(d, decide_move_room(d, MOVE_URGENT, NULL)) ||
         (!once && !d->evens)) {
         return;
     }
@@ -263,6 +264,7 @@ void decide_rack_repair(struct decide *d)
     }
     decide_load_brokers(d);
     if (!cancel_stalled_moves(d, true)) {
-        (void)balance_topics(d, decide_move_room(d, NULL), GOAL_RACKS);
+        (void)balance_topics(d, decide_move_room(d, MOVE_URGENT, NULL),
+                             GOAL_RACKS);
     }
 }

@@ -87,6 +87,19 @@ static bool any_leaves(const struct decide *d)
     return false;
 }
 
+/* The partitions of a broker that is down have one replica too few. */
+static enum move_urgency drain_urgency(const struct decide *d)
+{
+    for (int i = 0; i < d->n_brokers; i++) {
+        const struct placement_broker *b = &d->brokers[i];
+        if (b->replicas > 0 && leaves(d, b->node) &&
+            !image_broker(d->image, b->node)->live) {
+            return MOVE_URGENT;
+        }
+    }
+    return MOVE_OPTIONAL;
+}
+
 static bool any_of_them_leaves(const struct decide *d,
                                const struct group_replica *replicas, int n)
 {
@@ -284,8 +297,8 @@ void decide_drains(struct decide *d)
     decide_count_deleted(d);
     forget_brokers(d);
     if (image_level(d->image) >= LEVEL_MEMBERS && !d->paused) {
-        drain_topics(
-            d, (struct drain_bounds){decide_move_room(d, has_leaving_replica),
-                                     LIMIT_SMALL_MOVES});
+        int64_t room =
+            decide_move_room(d, drain_urgency(d), has_leaving_replica);
+        drain_topics(d, (struct drain_bounds){room, LIMIT_SMALL_MOVES});
     }
 }

@@ -106,7 +106,7 @@ void decide_leader_racks(struct decide *d)
     const struct image_move *const *moves;
     int n = image_topics(d->image, &topics);
     int moving = image_moves(d->image, &moves);
-    int64_t room = decide_move_room(d, NULL);
+    int64_t room = decide_move_room(d, MOVE_OPTIONAL, NULL);
     for (int i = 0; i < n && moving < REORDERS_MAX && !d->paused; i++) {
         if (leader_racks_of(topics[i]) != NULL) {
             pin_topic(d, topics[i], &moving, &room);

@@ -6,6 +6,8 @@
 #include "metadata/image/topic_history.h"
 #include "metadata/placement/replace_disk.h"
 
+#define LEAST_COST (LIMIT_MOVE_BYTES / LIMIT_SMALL_MOVES)
+
 static int64_t size_on(const struct decide *d, const struct partition_id *id,
                        node_id node)
 {
@@ -44,7 +46,6 @@ int64_t decide_replica_size(struct decide *d, const struct image_topic *topic,
  * unknown size counts as a large one. */
 static int64_t move_cost(const struct decide *d, const struct partition_id *id)
 {
-    const int64_t least = LIMIT_MOVE_BYTES / LIMIT_SMALL_MOVES;
     const int64_t most = LIMIT_MOVE_BYTES / LIMIT_LARGE_MOVES;
     const struct image_partition *p = partition_of(d, id);
     int64_t cost = largest_size(d, id);
@@ -64,12 +65,12 @@ static int64_t move_cost(const struct decide *d, const struct partition_id *id)
     if (n_reports <= p->n_replicas / 2 || cost > most) {
         return most;
     }
-    return cost > least ? cost : least;
+    return cost > LEAST_COST ? cost : LEAST_COST;
 }
 
 bool decide_move_is_small(const struct decide *d, const struct partition_id *id)
 {
-    return move_cost(d, id) == LIMIT_MOVE_BYTES / LIMIT_SMALL_MOVES;
+    return move_cost(d, id) == LEAST_COST;
 }
 
 void decide_start_move(struct decide *d, const struct image_topic *topic,
@@ -92,21 +93,25 @@ static bool lists(const struct group_replica *replicas, int n, node_id node)
     return false;
 }
 
-int64_t decide_move_room(const struct decide *d,
+int64_t decide_move_room(const struct decide *d, enum move_urgency urgency,
                          bool (*counts)(const struct decide *d,
                                         const struct image_partition *p))
 {
     const struct image_move *const *moves;
     int n = image_moves(d->image, &moves);
     int64_t room = LIMIT_MOVE_BYTES;
+    int64_t slots = urgency == MOVE_OPTIONAL && d->has_producers
+                        ? LIMIT_OPTIONAL_MOVES
+                        : LIMIT_SMALL_MOVES;
     for (int i = 0; i < n && room > 0; i++) {
         const struct image_partition *p = partition_of(d, &moves[i]->id);
         if ((counts == NULL || counts(d, p)) && decide_can_move(d, p) &&
             !decide_move_lacks_space(d, moves[i])) {
             room -= move_cost(d, &moves[i]->id);
+            slots--;
         }
     }
-    return room;
+    return room < slots * LEAST_COST ? room : slots * LEAST_COST;
 }
 
 /* A broker claims a replica's space when it starts to copy, so only the copies

@@ -14,10 +14,15 @@ void decide_load_disks(struct decide *d);
  * d->needs_sizes if the reports are stale. */
 int64_t decide_replica_size(struct decide *d, const struct image_topic *topic,
                             int32_t partition);
+enum move_urgency {
+    MOVE_OPTIONAL, /* bounded by LIMIT_OPTIONAL_MOVES while there are producers
+                    */
+    MOVE_URGENT    /* restores redundancy, or relieves a disk */
+};
 /* What the moves in progress leave of LIMIT_MOVE_BYTES. Moves that lack a
  * majority or disk space are not counted, nor those of partitions that `counts`
  * rejects, if it is not NULL. */
-int64_t decide_move_room(const struct decide *d,
+int64_t decide_move_room(const struct decide *d, enum move_urgency urgency,
                          bool (*counts)(const struct decide *d,
                                         const struct image_partition *p));
 /* Whether the partition is known to take the smallest share of that room. */

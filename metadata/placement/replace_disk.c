@@ -327,7 +327,7 @@ void decide_restore(struct decide *d)
         !any_replaced(d->image)) {
         return;
     }
-    int64_t room = decide_move_room(d, NULL);
+    int64_t room = decide_move_room(d, MOVE_URGENT, NULL);
     for (enum restore_pass pass = PASS_INTERNAL; pass < PASSES; pass++) {
         for (int i = 0; i < n && room > 0; i++) {
             if (topics[i]->internal == (pass == PASS_INTERNAL)) {

@@ -24,7 +24,7 @@ static unsigned down;  /* a bit for each node that is down */
 static int moves_most; /* the limit on concurrent moves */
 /* The inputs of replica_policy.h. `dead` has a bit for each node. */
 static unsigned dead;
-static bool evens, paused;
+static bool evens, paused, has_producers;
 static struct cluster_disks disks;
 
 static void apply(struct buffer *b)
@@ -68,7 +68,7 @@ static void setup(void)
     image = image_new();
     version = 0;
     down = dead = 0;
-    evens = paused = false;
+    evens = paused = has_producers = false;
     moves_most = LIMIT_LARGE_MOVES;
     prng_seed(&prng, 1);
 }
@@ -152,6 +152,7 @@ static bool drain(void)
     d.awaited = is_awaited;
     d.evens = evens;
     d.paused = paused;
+    d.has_producers = has_producers;
     d.disks = &disks;
     decide_drains(&d);
     if (d.records.size == 0) {
@@ -457,6 +458,35 @@ TEST(test_drain__is_bounded_by_bytes, 0, sizeof sized / sizeof *sized)
     ck_assert(drain());
     ck_assert(!drain());
     ck_assert_int_eq(n_moves(), sized[_i].moves);
+}
+
+/* A balance, the drain of a running broker, and that of one that is down. */
+TEST(test_drain__only_a_repair_runs_at_full_speed_beside_producers, 0, 3)
+{
+    const int n = 2 * LIMIT_SMALL_MOVES;
+    const int most = _i == 2 ? LIMIT_SMALL_MOVES : LIMIT_OPTIONAL_MOVES;
+    const struct image_move *const *moves;
+    make_brokers(3, 0);
+    ck_assert_int_eq(create("a", n, 3), KAFKA_NONE);
+    make_brokers(4, 0);
+    for (node_id node = 1; node <= 3; node++) {
+        report_sizes(node, &image_topic(image, "a", 1)->id, n, 200);
+    }
+    ck_assert_int_eq(
+        _i == 0 ? set(-1, BALANCE_KEY, "once") : set(1, DRAIN_KEY, "replicas"),
+        KAFKA_NONE);
+    set_live(1, _i != 2);
+    has_producers = true;
+    ck_assert(drain());
+    ck_assert(!drain());
+    ck_assert_int_eq(n_moves(), most);
+    (void)image_moves(image, &moves);
+    finish(moves[0]);
+    ck_assert(drain());
+    ck_assert_int_eq(n_moves(), most);
+    has_producers = false;
+    (void)drain();
+    ck_assert_int_eq(n_moves(), LIMIT_SMALL_MOVES);
 }
 
 TEST(test_drain__forgets_a_broker_that_is_down_and_empty)
