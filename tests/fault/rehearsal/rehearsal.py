@@ -97,8 +97,11 @@ class Clients:
                     for kind, amount in amounts] + [java(HERE / "Clients.java", *where)]
         self.operations, self.latest, self.sent = [], {}, None
         self.reconnects = collections.defaultdict(list)  # {client: [(from, until), in ms]}
+        # Linux may divide the processors between sessions first. In the session of all other
+        # clients, the JVM would wait for them, and report that as the brokers' delay.
         self.processes = [subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                                            stderr=subprocess.PIPE, text=True,
+                                           start_new_session=command is commands[-1],
                                            preexec_fn=die_with_parent)
                           for command in commands]
         for process in self.processes:
