@@ -11,6 +11,9 @@
 #define FAST_NS UINT64_C(10000000)
 /* The minimum number of samples for a 99th percentile. */
 #define REQUESTS_MIN 20
+/* So many of the slowest requests never count. In a small sample, chance alone
+ * would otherwise keep the rate at its minimum. */
+#define OUTLIERS 2
 /* For how many samples an idle producer still counts as active, because it may
  * only be looking for a new leader. */
 #define BUSY_LOOKS 6
@@ -26,8 +29,12 @@ static uint64_t p99_ns(const struct histogram *now,
         counts[i] = now->counts[i] - before->counts[i];
         all += counts[i];
     }
-    uint64_t left = all - all / 100, from = 0;
-    for (int i = 0; all >= REQUESTS_MIN && i < HISTOGRAM_STEPS; i++) {
+    if (all < REQUESTS_MIN) {
+        return 0;
+    }
+    uint64_t ignored = all / 100 > OUTLIERS ? all / 100 : OUTLIERS;
+    uint64_t left = all - ignored, from = 0;
+    for (int i = 0; i < HISTOGRAM_STEPS; i++) {
         uint64_t to = histogram_steps_ns[i];
         if (left <= counts[i]) {
             return from + (to - from) * left / counts[i];
@@ -35,7 +42,7 @@ static uint64_t p99_ns(const struct histogram *now,
         left -= counts[i];
         from = to;
     }
-    return all >= REQUESTS_MIN ? from : 0;
+    return from;
 }
 
 void copy_rate_init(struct copy_rate *copy_rate)

@@ -96,6 +96,19 @@ TEST(test_copy_rate__looks_at_99_of_100)
     ck_assert(copy_rate.slow);
 }
 
+TEST(test_copy_rate__rises_despite_outliers_in_small_samples)
+{
+    sample(40, 15, false, false);
+    for (int i = 0; i < 25; i++) {
+        produced.counts[HISTOGRAM_STEPS] += (uint64_t)(i % 3);
+        sample(40, 15, true, false);
+    }
+    ck_assert_uint_gt(copy_rate.rate, 32 * MIB);
+    produced.counts[HISTOGRAM_STEPS] += 3;
+    sample(40, 15, true, false);
+    ck_assert(copy_rate.slow);
+}
+
 /* Producers on other brokers limit the rate too, because a broker that has just
  * joined has none of its own. */
 TEST(test_copy_rate__producers_elsewhere_count)
