@@ -185,6 +185,9 @@ static bool entry_fits(const struct repair *r, const struct side_entry *e)
         s->slot + side_slots(e->type, e->size) > r->view.segment.slots) {
         return false;
     }
+    if (r->view.segment.compaction == 0 && e->gone > 0 && s->chain_known) {
+        return e->index.v >= s->next.v + e->gone - 1; /* it overlaps no entry */
+    }
     if (r->view.segment.compaction != 0 || e->gone > 0 || e->rewritten) {
         return e->index.v >= s->next.v;
     }
@@ -877,6 +880,10 @@ static void take_slot(struct group_fetch *f, enum err status,
         item_failed(r);
         return;
     }
+    /* The peer may have rewritten its segment, with one gap for several
+     * entries. The chain has proved that this one was empty. */
+    r->entry.gone = 0;
+    r->entry.dropped = false;
     r->entry.position = r->position;
     if (r->entry.max_timestamp > r->running_max) {
         r->running_max = r->entry.max_timestamp;

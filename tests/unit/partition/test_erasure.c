@@ -287,6 +287,62 @@ TEST(test_erasure__followers_with_other_segments, 0, 2)
     end();
 }
 
+/* Finds the second of two empty entries in a row. Corrupts its slot, or else
+ * turns it into a gap for both. */
+static void damage_empty_entry(struct sim_node *node, const char *path,
+                               bool makes_gap)
+{
+    void *file;
+    int64_t size = sim_disk_durable(node, path, &file);
+    struct side_entry e;
+    uint8_t slot[SIDE_SLOT];
+    uint64_t at = SIDE_SLOTS_AT - SIDE_SLOT;
+    for (int in_a_row = 0; in_a_row < 2;) {
+        at += SIDE_SLOT;
+        ck_assert_int_lt((int64_t)at, size);
+        ck_assert_int_eq(side_entry_read((uint8_t *)file + at, &e), ERR_OK);
+        in_a_row =
+            e.type == ENTRY_NOOP && e.base_offset.v > 0 ? in_a_row + 1 : 0;
+    }
+    e.gone = 2;
+    side_entry_write(&e, slot);
+    slot[0] ^= !makes_gap;
+    for (unsigned bit = 0; bit < 8 * SIDE_SLOT; bit++) {
+        if ((slot[bit / 8] ^ ((uint8_t *)file)[at + bit / 8]) >> bit % 8 & 1) {
+            ck_assert(sim_disk_flip(node, path, at + bit / 8, bit % 8));
+        }
+    }
+    mem_free(file);
+}
+
+/* The peers have rewritten their segments, with one gap for both entries. In
+ * the second round, an earlier repair has copied that gap. */
+TEST(test_erasure__index_repaired_from_a_rewritten_segment, 0, 2)
+{
+    char path[LIMIT_PATH];
+    struct node *late = &nodes[N - 1];
+    begin(1);
+    config.segment_bytes = 300000;
+    start_with_preferred_leader();
+    ck_assert(produce_until(30, 60));
+    restart_running(); /* each election appends an empty entry */
+    restart_running();
+    ck_assert(produce_until(150, 60));
+    int64_t start = producer.batches[8]->value + 1;
+    sim_run_for(sim, DEADLINE);
+    segment_path(path, late->p->dir, 0, "side");
+    trim(start);
+    crash(late, SIM_KILL);
+    sim_run_for(sim, DEADLINE);
+    ck_assert_str_eq(holder(&nodes[0], 0), "");
+    damage_empty_entry(late->sim_node, path, _i == 1);
+    sim_node_restart(late->sim_node);
+    sim_run_for(sim, DEADLINE);
+    expect_erased_below(start);
+    expect_readable_from(start);
+    end();
+}
+
 TEST(test_erasure__restarts_do_not_postpone_the_rewrite)
 {
     begin(8);
