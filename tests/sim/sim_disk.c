@@ -1234,6 +1234,19 @@ bool sim_disk_has_bad_block(struct sim_node *node, const char *path)
     return inode != NULL && is_unreadable(inode, 0, inode->seen.size);
 }
 
+bool sim_disk_end_file_outage(struct sim_node *node, const char *path)
+{
+    struct inode *inode = inode_named(node, path);
+    bool is_out = inode != NULL && inode->seen.size > SIM_PAGE;
+    for (uint64_t at = 0; is_out && at < inode->seen.size; at += SIM_PAGE) {
+        is_out = is_unreadable(inode, at, 1);
+    }
+    if (is_out) {
+        sim_image_truncate(&inode->unreadable, 0);
+    }
+    return is_out;
+}
+
 bool sim_disk_replace(struct sim_node *node, const char *path,
                       struct sim_node *source, const char *source_path)
 {

@@ -245,6 +245,9 @@ bool sim_disk_zero(struct sim_node *node, const char *path, uint64_t offset,
 bool sim_disk_bad_block(struct sim_node *node, const char *path,
                         uint64_t offset);
 bool sim_disk_has_bad_block(struct sim_node *node, const char *path);
+/* If the file has several blocks and all are bad, makes them readable again and
+ * returns true. */
+bool sim_disk_end_file_outage(struct sim_node *node, const char *path);
 /* Puts a copy of another file at `path`, on a node that is down. false: there
  * is no such source. */
 bool sim_disk_replace(struct sim_node *node, const char *path,

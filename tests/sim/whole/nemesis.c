@@ -603,6 +603,15 @@ void nemesis_start(struct world *w)
 }
 
 /* From here on everything works. */
+/* A broker cannot tell a file without a readable block from an outage of its
+ * disk. It keeps the replica offline until it starts again. */
+static void end_file_outage(void *broker, const char *path, uint64_t size)
+{
+    struct whole_broker *b = broker;
+    (void)size;
+    b->lacks_disk |= sim_disk_end_file_outage(b->node, path);
+}
+
 void nemesis_heal(struct world *w)
 {
     sim_note(w->sim, "healing");
@@ -618,6 +627,7 @@ void nemesis_heal(struct world *w)
         sim_node_set_wall_offset_ms(b->node, 0);
         /* an error that was planted may have cost it that directory */
         b->lacks_disk = b->lacks_disk || (w->plan.spread && b->may_fail);
+        sim_disk_list(b->node, end_file_outage, b);
         mend_directory(b);
         broker_release(b);
     }
