@@ -287,23 +287,29 @@ TEST(test_erasure__followers_with_other_segments, 0, 2)
     end();
 }
 
-/* Finds the second of two empty entries in a row. Corrupts its slot, or else
- * turns it into a gap for both. */
+/* Finds the last of several empty entries in a row. Corrupts its slot, or else
+ * turns it into a gap for two. */
 static void damage_empty_entry(struct sim_node *node, const char *path,
                                bool makes_gap)
 {
     void *file;
     int64_t size = sim_disk_durable(node, path, &file);
-    struct side_entry e;
+    struct side_entry e = {0};
     uint8_t slot[SIDE_SLOT];
-    uint64_t at = SIDE_SLOTS_AT - SIDE_SLOT;
-    for (int in_a_row = 0; in_a_row < 2;) {
-        at += SIDE_SLOT;
-        ck_assert_int_lt((int64_t)at, size);
-        ck_assert_int_eq(side_entry_read((uint8_t *)file + at, &e), ERR_OK);
-        in_a_row =
-            e.type == ENTRY_NOOP && e.base_offset.v > 0 ? in_a_row + 1 : 0;
+    uint64_t at = 0;
+    for (int i = 0, in_a_row = 0; i < 100; i++) {
+        uint64_t position = SIDE_SLOTS_AT + (uint64_t)i * SIDE_SLOT;
+        struct side_entry one;
+        ck_assert_int_lt((int64_t)position, size);
+        ck_assert_int_eq(side_entry_read((uint8_t *)file + position, &one),
+                         ERR_OK);
+        in_a_row = one.type == ENTRY_NOOP ? in_a_row + 1 : 0;
+        if (in_a_row >= 2) {
+            e = one;
+            at = position;
+        }
     }
+    ck_assert_int_gt(e.base_offset.v, 0);
     e.gone = 2;
     side_entry_write(&e, slot);
     slot[0] ^= !makes_gap;
@@ -315,7 +321,7 @@ static void damage_empty_entry(struct sim_node *node, const char *path,
     mem_free(file);
 }
 
-/* The peers have rewritten their segments, with one gap for both entries. In
+/* The peers have rewritten their segments, with one gap for these entries. In
  * the second round, an earlier repair has copied that gap. */
 TEST(test_erasure__index_repaired_from_a_rewritten_segment, 0, 2)
 {
@@ -335,8 +341,9 @@ TEST(test_erasure__index_repaired_from_a_rewritten_segment, 0, 2)
     crash(late, SIM_KILL);
     sim_run_for(sim, DEADLINE);
     ck_assert_str_eq(holder(&nodes[0], 0), "");
-    damage_empty_entry(late->sim_node, path, _i == 1);
     sim_node_restart(late->sim_node);
+    sim_run_for(sim, SIM_S); /* the start would copy the whole replica */
+    damage_empty_entry(late->sim_node, path, _i == 1);
     sim_run_for(sim, DEADLINE);
     expect_erased_below(start);
     expect_readable_from(start);
