@@ -20,12 +20,17 @@ type op struct {
 	F, Header, Outcome string
 	From, To, Offset   int64
 	Call, Return       int64
+	unseen             bool // its outcome is unknown, and no operation names its value
 }
 
 // The state after the history's last response. An unknown write that never
 // applied is placed there, and not at every point where it would conflict,
 // which would take exponential time.
 const ended int64 = math.MinInt64
+
+// Only the sign of an unseen value matters, so two states stand for all of
+// them. Otherwise the search would try every subset of such writes.
+const unseenValue int64 = math.MaxInt64
 
 func step(value int64, o op) (bool, int64) {
 	if o.F == "end" || value == ended {
@@ -38,7 +43,31 @@ func step(value int64, o op) (bool, int64) {
 		return o.F != "write" && value != o.From, value
 	}
 	// A deleted key does not exist once its tombstone is compacted away.
-	return o.F == "write" || value == o.From || (o.F == "create" && value < 0), o.To
+	applies := o.F == "write" || value == o.From || (o.F == "create" && value < 0)
+	if !o.unseen {
+		return applies, o.To
+	}
+	next := unseenValue
+	if o.To < 0 {
+		next = -unseenValue
+	}
+	return applies && next != value, next // one without effect is placed at the end
+}
+
+func markUnseen(ops []porcupine.Operation) {
+	named := map[int64]bool{}
+	for _, operation := range ops {
+		o := operation.Input.(op)
+		named[o.From] = true
+		if o.F == "read" {
+			named[o.To] = true
+		}
+	}
+	for i := range ops {
+		o := ops[i].Input.(op)
+		o.unseen = o.Outcome == "unknown" && !named[o.To]
+		ops[i].Input = o
+	}
 }
 
 func (o op) String() string {
@@ -112,6 +141,7 @@ func parse(in io.Reader) (*history, error) {
 			porcupine.Operation{ClientId: clients[o.Client], Input: o, Call: o.Call, Return: o.Return})
 	}
 	for key := range h.keys {
+		markUnseen(h.keys[key])
 		h.keys[key] = append(h.keys[key],
 			porcupine.Operation{Input: op{F: "end"}, Call: last + 1, Return: last + 1})
 	}

@@ -33,6 +33,9 @@ func TestVerdicts(t *testing.T) {
 		{"unknown, applied late", "cas 0 1 unknown, read 0 0 ok, read 1 1 ok", good},
 		{"unknown, never applied", "cas 0 1 unknown, cas 0 2 ok", good},
 		{"unknown, against its condition", "cas 0 1 unknown, cas 0 2 ok, read 1 1 ok", bad},
+		{"unknown, seen only as a conflict", "cas 0 1 unknown, cas 0 2 conflict", good},
+		{"unseen delete", "write 0 1 ok, cas 1 -2 unknown, create 0 3 ok", good},
+		{"unseen value", "write 0 1 ok, cas 1 2 unknown, create 0 3 ok", bad},
 		{"too old", "cas 0 1 too-old, read 0 0 ok", good},
 		{"too old, but applied", "cas 0 1 too-old, read 1 1 ok", bad},
 		{"create after a delete", "write 0 -1 ok, create 0 2 conflict, create 0 3 ok", good},
@@ -48,6 +51,16 @@ func TestVerdicts(t *testing.T) {
 
 func TestHistoryWithoutConflictsFails(t *testing.T) {
 	if got := verdict(t, "cas 0 1 ok, read 1 1 ok", 1); !strings.Contains(got, "too few") {
+		t.Error(got)
+	}
+}
+
+func TestManyUnseenWritesAreChecked(t *testing.T) {
+	ops := ""
+	for i := 1; i <= 40; i++ {
+		ops += fmt.Sprintf("create 0 %d unknown, ", -i)
+	}
+	if got := verdict(t, ops+"read 1 1 ok", 0); !strings.Contains(got, "not linearizable") {
 		t.Error(got)
 	}
 }
