@@ -84,6 +84,7 @@ struct transfer {
     uint64_t written_ms; /* time of its last manifest or range */
     enum transfer_state state;
     node_id from;          /* the leader that offers */
+    node_id asked;         /* for a manifest; the leader may change meanwhile */
     node_id manifest_from; /* who made the manifest */
     uint64_t offered_ms, again_ms, begun_ms;
     uint64_t index, term; /* of the manifest */
@@ -802,7 +803,7 @@ static void manifest_arrived(struct transfer *t, const uint8_t *body,
     n = le_get32(body + 32);
     t->index = index;
     t->term = term;
-    t->manifest_from = t->from;
+    t->manifest_from = t->asked;
     t->given_out = false;
     t->began = true;
     t->written_ms = group_now(g);
@@ -854,6 +855,7 @@ static void transfer_ask(struct transfer *t)
     le_put64(body + CATCHUP_REQUEST_HEAD + 8, t->g->catchup.suspect);
     t->g->catchup.has_suspect = false;
     t->asking = true;
+    t->asked = t->from;
     t->ask = (struct rpc_call){.cb = ask_answered, .arg = t};
     transport_call(t->g->host->options.transport, t->from, RPC_CATCHUP, body,
                    size, ASK_TIMEOUT_MS, &t->ask);
