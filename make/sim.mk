@@ -62,6 +62,7 @@ sim-registers: $(B)/sim_main $(REGISTER_CHECK)
 .PHONY: sim-registry
 sim-registry: $(B)/sim_main
 	@$(B)/sim_main registry 112 1 >/dev/null # a deposed leader reports an old end
+	@$(B)/sim_main registry 110 1 >/dev/null # new replicas exist before the forced recovery
 	@$(B)/sim_main registry $(SEED) $(N)
 # sim-liveness: N seeds that require service while a minority stays faulty.
 .PHONY: sim-liveness

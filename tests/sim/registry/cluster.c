@@ -290,10 +290,15 @@ static void send_replace_disk(struct env *env, void *metadata)
     metadata_alter_configs(metadata, &set, 1, false, 5000, &change.call);
 }
 
+/* The survivor first. The others may have new, empty replicas already. */
+static node_id by_log_end[3];
+
 static void send_recover(struct env *env, void *metadata)
 {
     static const struct metadata_move move = {.topic = REGISTRY_TOPIC_DEFAULT,
-                                              .n_nodes = METADATA_RECOVER};
+                                              .n_nodes = METADATA_RECOVER,
+                                              .nodes = by_log_end,
+                                              .n_told = 3};
     (void)env;
     metadata_move(metadata, &move, 1, 5000, &change.call);
 }
@@ -350,8 +355,9 @@ void cluster_lose_majority(struct trial *t)
         sim_disk_wipe(lost[i]->node);
     }
     change.at = survivor;
+    by_log_end[0] = survivor->id;
     for (int i = 0; i < 2; i++) {
-        change.lost = lost[i]->id;
+        by_log_end[i + 1] = change.lost = lost[i]->id;
         make_change(t, send_replace_disk, "a disk to be given up");
     }
     cluster_heal(t);
