@@ -15,8 +15,7 @@ void decide_load_disks(struct decide *d);
 int64_t decide_replica_size(struct decide *d, const struct image_topic *topic,
                             int32_t partition);
 enum move_urgency {
-    MOVE_OPTIONAL, /* bounded by LIMIT_OPTIONAL_MOVES while there are producers
-                    */
+    MOVE_OPTIONAL, /* see LIMIT_OPTIONAL_MOVES */
     MOVE_URGENT    /* restores redundancy, or relieves a disk */
 };
 /* What the moves in progress leave of LIMIT_MOVE_BYTES. Moves that lack a

@@ -602,7 +602,6 @@ void nemesis_start(struct world *w)
     storm_next(w);
 }
 
-/* From here on everything works. */
 /* A broker cannot tell a file without a readable block from an outage of its
  * disk. It keeps the replica offline until it starts again. */
 static void end_file_outage(void *broker, const char *path, uint64_t size)
@@ -612,6 +611,7 @@ static void end_file_outage(void *broker, const char *path, uint64_t size)
     b->lacks_disk |= sim_disk_end_file_outage(b->node, path);
 }
 
+/* From here on everything works. */
 void nemesis_heal(struct world *w)
 {
     sim_note(w->sim, "healing");
