@@ -56,11 +56,21 @@ static bool next_behind(const struct broker *b, struct partition_cursor *at)
     return false;
 }
 
+/* The disk is still busy for a while after the replicas have joined the ISR.
+ * If another broker stopped then, every commit would wait for this disk. */
+static bool is_recovering(const struct broker *b)
+{
+    const struct peer_status_view *view = b->shards[0]->peer_status;
+    return view != NULL && !b->stopping &&
+           peer_status_nodes_have(peer_status_recovering(view),
+                                  b->identity.node);
+}
+
 void health_update_in_sync(struct broker *b)
 {
     struct partition_cursor at = {0, 0};
     const struct image_topic *const *topics = NULL;
-    if (b->was_in_sync || !b->ready) {
+    if (b->was_in_sync || !b->ready || is_recovering(b)) {
         return;
     }
     /* Check the last lagging replica first, to avoid scanning all of them. */
@@ -180,6 +190,9 @@ void broker_health(struct broker *b, struct health *out)
         name_behind(b, c[HEALTH_IN_SYNC].why, sizeof c->why);
     }
     if (!c[HEALTH_IN_SYNC].ok && c[HEALTH_IN_SYNC].why[0] == '\0') {
-        snprintf(c[HEALTH_IN_SYNC].why, sizeof c->why, "not checked yet");
+        snprintf(c[HEALTH_IN_SYNC].why, sizeof c->why,
+                 b->ready && is_recovering(b)
+                     ? "the broker is still writing the records that it missed"
+                     : "not checked yet");
     }
 }

@@ -16,13 +16,35 @@
 /* The most that the preferred replica may lag while it waits for leadership. */
 #define PREFERRED_LAG_MS 1000
 
+/* A transfer blocks appends until the target has the whole log. A few entries
+ * can take seconds while its disk is busy catching up other partitions. */
+static bool keeps_up(const struct group *g, const struct group_peer *to)
+{
+    return to->match >= group_last(g) ||
+           group_now(g) - in_sync_caught_up_ms(&to->in_sync) <
+               PREFERRED_LAG_MS + 2 * long_link_ms(g, to->node);
+}
+
+/* A recovering broker may have this log, but its busy disk delays its vote and
+ * every append after it. */
+static bool takes_over_quickly(const struct group *g,
+                               const struct group_peer *to)
+{
+    return keeps_up(g, to) && !raft_host_peer_is_recovering(g->host, to->node);
+}
+
 static bool is_better_target(const struct group *g, const struct group_peer *a,
                              const struct group_peer *b)
 {
     enum demotion of_a = group_demotion(g, a->node);
     enum demotion of_b = group_demotion(g, b->node);
+    bool a_is_quick = takes_over_quickly(g, a);
 
-    return of_a != of_b ? of_a < of_b : a->match > b->match;
+    if (of_a != of_b)
+        return of_a < of_b;
+    if (a_is_quick != takes_over_quickly(g, b))
+        return a_is_quick;
+    return a->match > b->match;
 }
 
 static struct group_peer *best_target(struct group *g)
@@ -79,15 +101,6 @@ enum err group_transfer(struct group *g, node_id target)
     group_activate(g, TRANSFER_MS);
     group_run_later(g);
     return ERR_OK;
-}
-
-/* A transfer blocks appends until the target has the whole log. A few entries
- * can take seconds while its disk is busy catching up other partitions. */
-static bool keeps_up(const struct group *g, const struct group_peer *to)
-{
-    return to->match >= group_last(g) ||
-           group_now(g) - in_sync_caught_up_ms(&to->in_sync) <
-               PREFERRED_LAG_MS + 2 * long_link_ms(g, to->node);
 }
 
 /* Sends TimeoutNow once the target has caught up, and repeats it until

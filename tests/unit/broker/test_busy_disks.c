@@ -10,6 +10,7 @@
 #include "net/front.h"
 #include "partition/partition_impl.h"
 #include "partition/record/batch.h"
+#include "raft/recovery/catchup.h"
 #include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/unit_broker.h"
 
@@ -164,7 +165,8 @@ static int n_led(int at)
 
 TEST_CASE("busy_disks", .timeout = 600);
 
-TEST(test_busy_disks__leadership_returns_after_the_catch_up)
+/* Returns how many partitions the broker led before. */
+static int restart_with_a_backlog(void)
 {
     begin(4, "");
     unit_broker_create(sim, &units[0], "t", PARTITIONS);
@@ -181,6 +183,12 @@ TEST(test_busy_disks__leadership_returns_after_the_catch_up)
     }
     sim_node_restart(units[2].node);
     ck_assert(sim_run_while_not(sim, all_ready, NULL, 60 * SIM_S));
+    return preferred;
+}
+
+TEST(test_busy_disks__leadership_returns_after_the_catch_up)
+{
+    int preferred = restart_with_a_backlog();
     longest_wait_ns = 0;
     uint64_t copied_at_return = 0;
     for (int i = 0; i < 240 && n_led(2) < preferred; i++) {
@@ -195,6 +203,39 @@ TEST(test_busy_disks__leadership_returns_after_the_catch_up)
     ck_assert_uint_eq(copied_at_return, bytes_of(2, IO_COPY) + 1);
     ck_assert(sim_run_while_not(sim, is_acknowledged, NULL, 2 * SIM_S));
     ck_assert_uint_lt(longest_wait_ns, SIM_S);
+    sim_free(sim);
+}
+
+static bool was_in_sync(void *unit)
+{
+    return ((struct unit_broker *)unit)->broker->was_in_sync;
+}
+
+TEST(test_busy_disks__a_broker_is_ready_after_its_catch_up_writes)
+{
+    (void)restart_with_a_backlog();
+    ck_assert(sim_run_while_not(sim, was_in_sync, &units[2], 60 * SIM_S));
+    for (unsigned i = 0; i < broker_n_shards(units[2].broker); i++) {
+        ck_assert(
+            !raft_host_is_recovering(broker_shard(units[2].broker, i)->host));
+    }
+    sim_free(sim);
+}
+
+static bool first_has_handed_over(void *arg)
+{
+    (void)arg;
+    return n_led(0) == 0 && n_led(1) + n_led(2) == PARTITIONS;
+}
+
+TEST(test_busy_disks__a_stopping_broker_avoids_one_that_catches_up)
+{
+    (void)restart_with_a_backlog();
+    sim_run_for(sim, 2 * SIM_S);
+    ck_assert_int_gt(n_led(0), 0);
+    unit_broker_stop(&units[0]);
+    ck_assert(sim_run_while_not(sim, first_has_handed_over, NULL, 30 * SIM_S));
+    ck_assert_int_eq(n_led(2), 0);
     sim_free(sim);
 }
 
