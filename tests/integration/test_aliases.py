@@ -7,6 +7,7 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
+import pytest
 from backup_cluster import SteppedCluster
 from command_line import tool
 from harness import capture
@@ -157,3 +158,14 @@ def test_the_timeout_applies_to_each_of_several_names(build: str, first_port: in
         done = tool(cluster, f"topic create {' '.join(names)} --wait 7 -b {cluster.gateway}")
     assert done.returncode == 0, done.stderr
     assert done.stdout == "".join(f"{name} created\n" for name in names)
+
+
+@pytest.mark.parametrize("command", ["topic create", "topic describe", "group describe"])
+def test_several_names_share_one_timeout_while_no_broker_responds(
+    build: str, first_port: int, command: str
+) -> None:
+    names = [f"name-{i}" for i in range(200)]
+    words = [f"{build}/flotilla", *command.split(), *names, "--wait", "2"]
+    done = capture([*words, "-b", f"127.0.0.1:{first_port}"], text=True)
+    assert done.returncode == 1
+    assert "No broker responds" in done.stderr

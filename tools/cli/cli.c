@@ -92,7 +92,8 @@ void cli_free(struct cli *cli)
     mem_free(cli);
 }
 
-int cli_each_argument(struct cli *cli, int (*run)(struct cli *cli))
+int cli_each_argument(struct cli *cli, int (*run)(struct cli *cli),
+                      void (*on_success)(void))
 {
     char **all = cli->arguments;
     int n = cli->n_arguments, failure = EXIT_DONE;
@@ -105,7 +106,10 @@ int cli_each_argument(struct cli *cli, int (*run)(struct cli *cli))
     for (int i = 0; i < n; i++) {
         cli->arguments = all + i;
         int status = run(cli);
-        any_done |= status == EXIT_DONE;
+        if (status == EXIT_DONE) {
+            any_done = true;
+            on_success();
+        }
         failure = status != EXIT_DONE ? status : failure;
         if (status == EXIT_TIMED_OUT && i + 1 < n) {
             cli_fail(cli, status, "Stopped before %s.", all[i + 1]);

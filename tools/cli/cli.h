@@ -106,8 +106,10 @@ struct cli *cli_with_argument(const struct cli *cli, char **argument);
 struct cli *cli_with_only(const struct cli *cli, const char *option);
 void cli_free(struct cli *cli);
 /* Calls `run` with each argument as the only one, or once if there is none.
- * Stops at a timeout. Returns EXIT_PARTLY if only some calls succeed. */
-int cli_each_argument(struct cli *cli, int (*run)(struct cli *cli));
+ * Stops at a timeout. Of several calls, each that succeeds is followed by
+ * `on_success`. Returns EXIT_PARTLY if only some succeed. */
+int cli_each_argument(struct cli *cli, int (*run)(struct cli *cli),
+                      void (*on_success)(void));
 /* For a CLI_ANY command that takes arguments, or the option in their place;
  * ends the process with EXIT_USAGE otherwise. */
 void cli_arguments_or(const struct cli *cli, const char *option);

@@ -181,7 +181,6 @@ static int describe_given(struct cli *cli)
 {
     int status;
     (void)cli_output(cli);
-    client_restart_timeout();
     if (cli_has(cli, "every-group")) {
         return describe_all(cli);
     }
@@ -196,7 +195,7 @@ static int describe_given(struct cli *cli)
 int group_describe_run(struct cli *cli)
 {
     cli_arguments_or(cli, "every-group");
-    int status = cli_each_argument(cli, describe_given);
+    int status = cli_each_argument(cli, describe_given, client_restart_timeout);
     if (status == EXIT_DONE) {
         client_tell_hidden(cli, client_lookup_ms(cli));
     }

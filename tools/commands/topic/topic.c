@@ -134,7 +134,6 @@ static int create_one(struct cli *cli)
     struct arena arena = {0};
     struct create_topics_request_topic topic = new_topic(cli, &arena);
     cli_output(cli);
-    client_restart_timeout();
     if (client_meet(cli, &status)) {
         status = create(cli, &topic, &arena);
     }
@@ -153,7 +152,7 @@ int topic_create_run(struct cli *cli)
                       name, name);
         }
     }
-    return cli_each_argument(cli, create_one);
+    return cli_each_argument(cli, create_one, client_restart_timeout);
 }
 
 /* ---- list ---------------------------------------------------------------- */
@@ -489,7 +488,6 @@ static int describe_given(struct cli *cli)
 {
     int status = EXIT_FAILED;
     cli_output(cli);
-    client_restart_timeout();
     const struct metadata_response *m = client_metadata(cli, &status);
     if (m != NULL) {
         status = describe(cli, m);
@@ -501,7 +499,7 @@ static int describe_given(struct cli *cli)
 int topic_describe_run(struct cli *cli)
 {
     cli_arguments_or(cli, "every-topic");
-    return cli_each_argument(cli, describe_given);
+    return cli_each_argument(cli, describe_given, client_restart_timeout);
 }
 
 /* ---- delete -------------------------------------------------------------- */
