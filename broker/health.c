@@ -31,6 +31,18 @@ static bool is_in_sync(const struct broker *b, const struct partition_id *id)
            shard_replica_is_in_sync(s, id, known->leader, b->identity.node);
 }
 
+/* Whether a local replica delays readiness. As in the cluster's health, one
+ * that a move is adding does not: its copy may be throttled for hours. */
+static bool is_behind(const struct broker *b, const struct image_topic *topic,
+                      int32_t partition)
+{
+    const struct partition_id id = {.topic = topic->id, .partition = partition};
+    return has_local_replica(b, &topic->partitions[partition]) &&
+           !image_move_adds(image_move(b->shards[0]->image, &id),
+                            b->identity.node) &&
+           !is_in_sync(b, &id);
+}
+
 /* A position in the list of all partitions. */
 struct partition_cursor {
     int topic;
@@ -45,10 +57,7 @@ static bool next_behind(const struct broker *b, struct partition_cursor *at)
     for (; at->topic < n; at->topic++, at->partition = 0) {
         const struct image_topic *t = topics[at->topic];
         for (; at->partition < t->n_partitions; at->partition++) {
-            struct partition_id id = {.topic = t->id,
-                                      .partition = at->partition};
-            if (has_local_replica(b, &t->partitions[at->partition]) &&
-                !is_in_sync(b, &id)) {
+            if (is_behind(b, t, at->partition)) {
                 return true;
             }
         }
@@ -74,8 +83,10 @@ void health_update_in_sync(struct broker *b)
         return;
     }
     /* Check the last lagging replica first, to avoid scanning all of them. */
-    if (image_topic_by_id(b->shards[0]->image, &b->behind.topic) != NULL &&
-        !is_in_sync(b, &b->behind)) {
+    const struct image_topic *last =
+        image_topic_by_id(b->shards[0]->image, &b->behind.topic);
+    if (last != NULL && b->behind.partition < last->n_partitions &&
+        is_behind(b, last, b->behind.partition)) {
         return;
     }
     if (next_behind(b, &at)) {
@@ -192,7 +203,7 @@ void broker_health(struct broker *b, struct health *out)
     if (!c[HEALTH_IN_SYNC].ok && c[HEALTH_IN_SYNC].why[0] == '\0') {
         snprintf(c[HEALTH_IN_SYNC].why, sizeof c->why,
                  b->ready && is_recovering(b)
-                     ? "the broker is still writing the records that it missed"
+                     ? "the last replicas have only just caught up"
                      : "not checked yet");
     }
 }

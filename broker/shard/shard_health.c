@@ -33,16 +33,6 @@ static bool is_missed(struct health_walk *w, node_id node)
         &(struct peer_status_nodes){w->n_missed, w->missed}, node);
 }
 
-static bool is_being_added(const struct image_move *move, node_id node)
-{
-    for (int i = 0; move != NULL && i < move->n_origin; i++) {
-        if (move->origin[i].node == node) {
-            return false;
-        }
-    }
-    return move != NULL;
-}
-
 static void add_partition(struct broker_shard *s, struct health_walk *w,
                           const struct image_topic *t, int min_isr)
 {
@@ -58,7 +48,7 @@ static void add_partition(struct broker_shard *s, struct health_walk *w,
         .isr = isr};
     for (int i = 0; i < p->n_replicas; i++) {
         node_id node = p->replicas[i].node;
-        if (!is_being_added(move, node)) {
+        if (!image_move_adds(move, node)) {
             replicas[f.n_replicas++] = node;
         }
         if (shard_replica_is_in_sync(s, &id, leader, node)) {

@@ -64,6 +64,17 @@ struct image_move {
     int32_t alone_term;
 };
 
+/* Whether the move, which may be NULL, adds the replica on this broker. */
+static inline bool image_move_adds(const struct image_move *move, node_id node)
+{
+    for (int i = 0; move != NULL && i < move->n_origin; i++) {
+        if (move->origin[i].node == node) {
+            return false;
+        }
+    }
+    return move != NULL;
+}
+
 /* A broker that came when the cluster had formed already, or came back with
  * another disk: its replica of the metadata's group. */
 struct image_joined {

@@ -336,15 +336,22 @@ static bool is_changed(void *arg)
     return change_done;
 }
 
-static void request_move(struct env *env, void *n_nodes)
+static void request_move(struct env *env, void *move)
 {
-    static const node_id nodes[] = {1, 2};
     static struct metadata_call call;
-    const struct metadata_move move = {
-        .topic = "t", .n_nodes = *(int *)n_nodes, .nodes = nodes};
     (void)env;
     call = (struct metadata_call){.cb = on_changed};
-    metadata_move(broker_metadata(units[0].broker), &move, 1, 20000, &call);
+    metadata_move(broker_metadata(units[0].broker), move, 1, 20000, &call);
+}
+
+static void start_move(node_id first, int n_brokers)
+{
+    static const node_id nodes[] = {1, 2};
+    struct metadata_move move = {
+        .topic = "t", .n_nodes = n_brokers, .nodes = nodes + first - 1};
+    change_done = false;
+    sim_node_call(units[0].node, 0, request_move, &move);
+    ck_assert(sim_run_while_not(sim, is_changed, NULL, 20 * SIM_S));
 }
 
 static bool nothing_moves(void *arg)
@@ -358,9 +365,7 @@ static bool nothing_moves(void *arg)
 static uint64_t move_to_first(int n_brokers)
 {
     uint64_t began_ns = sim_now_ns(sim);
-    change_done = false;
-    sim_node_call(units[0].node, 0, request_move, &n_brokers);
-    ck_assert(sim_run_while_not(sim, is_changed, NULL, 20 * SIM_S));
+    start_move(1, n_brokers);
     sim_run_for(sim, 100 * SIM_MS);
     ck_assert(sim_run_while_not(sim, nothing_moves, NULL, 30 * SIM_S));
     return sim_now_ns(sim) - began_ns;
@@ -380,6 +385,43 @@ TEST(test_busy_disks__one_move_gets_the_whole_limit, 0, 2)
     sim_free(sim);
 }
 
+TEST(test_busy_disks__a_move_to_a_broker_does_not_delay_its_readiness)
+{
+    begin(1, "moves.bytes.per.second=200000\n");
+    unit_broker_create(sim, &units[0], "t", 1);
+    move_to_first(1);
+    sim_run_for(sim, SIM_S);
+    fill(1, 24 * MB);
+    start_move(2, 1);
+    sim_run_for(sim, 5 * SIM_S);
+    sim_node_crash(units[1].node, SIM_KILL);
+    units[1].ready = false;
+    sim_node_restart(units[1].node);
+    ck_assert(sim_run_while_not(sim, all_ready, NULL, 60 * SIM_S));
+    ck_assert(sim_run_while_not(sim, was_in_sync, &units[1], 20 * SIM_S));
+    ck_assert(!nothing_moves(NULL));
+    sim_free(sim);
+}
+
+TEST(test_busy_disks__a_broker_is_ready_once_its_lagging_replica_has_moved)
+{
+    begin(1, "");
+    unit_broker_create(sim, &units[0], "t", 1);
+    sim_run_for(sim, 5 * SIM_S);
+    sim_node_crash(units[2].node, SIM_KILL);
+    units[2].ready = false;
+    sim_run_for(sim, 5 * SIM_S);
+    fill(1, 120 * MB);
+    sim_disk_capacity(units[2].node, 100 * MB); /* it cannot catch up */
+    sim_node_restart(units[2].node);
+    ck_assert(sim_run_while_not(sim, all_ready, NULL, 60 * SIM_S));
+    sim_run_for(sim, 10 * SIM_S);
+    ck_assert(!was_in_sync(&units[2]));
+    move_to_first(2);
+    ck_assert(sim_run_while_not(sim, was_in_sync, &units[2], 20 * SIM_S));
+    sim_free(sim);
+}
+
 static void keep_rate_low(struct env *env, void *arg)
 {
     struct broker *b = units[1].broker;
@@ -391,13 +433,12 @@ static void keep_rate_low(struct env *env, void *arg)
 /* The log grows by 2.5 MB/s, far above the adaptive rate. */
 TEST(test_busy_disks__a_move_overtakes_producers)
 {
-    int n_brokers = 2;
     begin(1, "log.buffer.bytes=4194304\n");
     unit_broker_create(sim, &units[0], "t", 1);
     move_to_first(1);
     sim_run_for(sim, SIM_S);
     fill(1, 10 * MB);
-    sim_node_call(units[0].node, 0, request_move, &n_brokers);
+    start_move(1, 2);
     for (int i = 0; i < 200 && (i < 10 || !nothing_moves(NULL)); i++) {
         sim_node_call(units[1].node, 0, keep_rate_low, NULL);
         produce(0);
