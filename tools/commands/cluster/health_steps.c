@@ -51,7 +51,9 @@ static const char *const problem_steps[] = {
         "permanently lost its disks, " RECOVER_METADATA,
     [PROBLEM_BROKER_DOWN] = START_OR_REPLACE ". " OR_REMOVE,
     [PROBLEM_CORRUPT] =
-        "Start any other replicas, so that they can repair broker #. If there "
+        "Start any other replicas, so that they can repair broker #. If they "
+        "are in sync and its log reports an input/output error, move the "
+        "replica off it with `flotilla partition move`. If there "
         "are none, `flotilla partition force-recover TOPIC --dry-run` shows "
         "what a recovery would lose.",
     [PROBLEM_DIVERGED] =

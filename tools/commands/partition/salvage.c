@@ -147,7 +147,7 @@ static void set_corrupt(const struct cli *cli, json_t *row,
     }
     set_state(
         row, "corrupt",
-        json_sprintf("Broker %d has %s that no other replica can replace. %s",
+        json_sprintf("Broker %d has %s that no other replica has repaired. %s",
                      (int)row_integer(replica, "node"),
                      row_text(replica, "problem"), remedy));
     json_object_set_new(row, "dropped", json_null());
