@@ -73,6 +73,12 @@ struct fetch {
     uint64_t again_ms;
 };
 
+/* A leader keeps the files of a manifest unchanged only within its term. */
+struct source {
+    node_id node;
+    uint64_t term;
+};
+
 struct transfer {
     struct transfer *prev, *next;
     struct group *g;
@@ -83,9 +89,9 @@ struct transfer {
     bool finishing;
     uint64_t written_ms; /* time of its last manifest or range */
     enum transfer_state state;
-    node_id from;          /* the leader that offers */
-    node_id asked;         /* for a manifest; the leader may change meanwhile */
-    node_id manifest_from; /* who made the manifest */
+    struct source from;  /* the leader that offers */
+    struct source asked; /* for a manifest; the leader may change meanwhile */
+    struct source manifest_from; /* who made the manifest */
     uint64_t offered_ms, again_ms, begun_ms;
     uint64_t index, term; /* of the manifest */
     struct group_config config;
@@ -204,7 +210,7 @@ static void transfer_say(const struct transfer *t, const char *what,
     log_info("catchup",
              "state transfer %s topic=%s partition=%d from=%d index=%llu "
              "ms=%llu reason=\"%s\"",
-             what, topic, t->g->creation.id.partition, t->from,
+             what, topic, t->g->creation.id.partition, t->from.node,
              (unsigned long long)t->index,
              (unsigned long long)(group_now(t->g) - t->begun_ms), why);
 }
@@ -542,7 +548,7 @@ static void request_head(const struct transfer *t, enum catchup_operation op,
 static void fetch_call(struct fetch *f)
 {
     struct transfer *t = f->t;
-    uint8_t body[CATCHUP_REQUEST_HEAD + 21];
+    uint8_t body[CATCHUP_REQUEST_HEAD + 29];
 
     ASSERT(f->state == F_IDLE || f->state == F_AGAIN);
     request_head(t, CATCHUP_READ, body);
@@ -550,10 +556,12 @@ static void fetch_call(struct fetch *f)
     le_put64(body + 29, f->job.range.offset);
     le_put32(body + 37, f->job.range.size);
     body[41] = f->scheduled;
+    le_put64(body + 42, t->manifest_from.term);
     f->state = F_CALLING;
     f->call = (struct rpc_call){.cb = fetch_answered, .arg = f};
-    transport_call(t->g->host->options.transport, t->manifest_from, RPC_CATCHUP,
-                   body, sizeof body, CATCHUP_READ_TIMEOUT_MS, &f->call);
+    transport_call(t->g->host->options.transport, t->manifest_from.node,
+                   RPC_CATCHUP, body, sizeof body, CATCHUP_READ_TIMEOUT_MS,
+                   &f->call);
 }
 
 /* Repeats what failed; false: the transfer may have ended. */
@@ -857,8 +865,8 @@ static void transfer_ask(struct transfer *t)
     t->asking = true;
     t->asked = t->from;
     t->ask = (struct rpc_call){.cb = ask_answered, .arg = t};
-    transport_call(t->g->host->options.transport, t->from, RPC_CATCHUP, body,
-                   size, ASK_TIMEOUT_MS, &t->ask);
+    transport_call(t->g->host->options.transport, t->from.node, RPC_CATCHUP,
+                   body, size, ASK_TIMEOUT_MS, &t->ask);
 }
 
 /* ---- steps --------------------------------------------------------------- */
@@ -890,7 +898,8 @@ static void transfer_step(struct transfer *t)
     }
     if (ops_of(t)->receive_waits != NULL && ops_of(t)->receive_waits(g->sm))
         return;
-    if (t->state == T_FETCH && t->from != t->manifest_from)
+    if (t->state == T_FETCH && (t->from.node != t->manifest_from.node ||
+                                t->from.term != t->manifest_from.term))
         t->state = T_ASK; /* another leader: its own manifest */
     if (t->state == T_FETCH && fetch_more(t)) {
         t->state = T_CONFIRM;
@@ -1015,7 +1024,13 @@ void catchup_tick(struct raft_host *host)
 
 /* ---- offers -------------------------------------------------------------- */
 
-static void transfer_begin(struct group *g, node_id from)
+static struct source source_of(const struct group *g,
+                               const struct message *offer)
+{
+    return (struct source){group_node_of(g, offer->from), offer->term};
+}
+
+static void transfer_begin(struct group *g, struct source from)
 {
     struct raft_host *host = g->host;
     struct transfer *t = mem_zalloc(sizeof *t);
@@ -1085,8 +1100,7 @@ static void begin_queued(struct raft_host *host)
             offer_drop(offer.g);
             if (group_now(offer.g) - offer.offered_ms <= 4 * OFFER_MS &&
                 is_needed(offer.g, &offer.message))
-                transfer_begin(offer.g,
-                               group_node_of(offer.g, offer.message.from));
+                transfer_begin(offer.g, source_of(offer.g, &offer.message));
         }
     }
 }
@@ -1114,7 +1128,7 @@ void catchup_offered(struct group *g, const struct message *offer)
     if (!is_needed(g, offer))
         return;
     if (t != NULL) {
-        t->from = group_node_of(g, offer->from);
+        t->from = source_of(g, offer);
         t->offered_ms = group_now(g);
         allow_growth(t, offer->last_index);
     } else if (g->ops->catchup != NULL && g->host->options.transport != NULL &&
@@ -1202,7 +1216,7 @@ static void restore_received(struct group *g)
 void catchup_switch(struct group *g, struct settle_job *job)
 {
     struct transfer *t = g->catchup.transfer;
-    node_id from = t->from;
+    node_id from = t->from.node;
     uint64_t index = t->index;
 
     ASSERT(t->state == T_READY && job->upto.v == index);

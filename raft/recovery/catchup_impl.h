@@ -130,12 +130,19 @@ void catchup_check_groups(const struct raft_host *host);
  *   MANIFEST  u64 index that the follower has all of, 0: nothing; perhaps u64
  *             file in which its last transfer found damage
  *   READ      u64 file, u64 offset, u32 size; perhaps u8 1, if the read may
- * wait for the device's scheduler LAST      nothing Answers: MANIFEST  u64
- * index, u64 term, u64 index of the newest configuration at or below, u64 its
- * term, u32 its size, its bytes, then the state machine's manifest; nothing
- * after the first 16 bytes: the leader can go on with entries from behind the
- * asked index, no need of another manifest READ      the bytes LAST      u64
- * term of the leader, u64 term and u64 index of its last entry (proof.c) */
+ *             wait for the device's scheduler; perhaps u64 term in which the
+ *             leader offered the manifest
+ *   LAST      nothing
+ *
+ * Answers:
+ *   MANIFEST  u64 index, u64 term, u64 index of the newest configuration at or
+ *             below, u64 its term, u32 its size, its bytes, then the state
+ *             machine's manifest; nothing after the first 16 bytes: the leader
+ *             can go on with entries from behind the asked index, no need of
+ *             another manifest
+ *   READ      the bytes
+ *   LAST      u64 term of the leader, u64 term and u64 index of its last entry
+ *             (proof.c) */
 enum catchup_operation {
     CATCHUP_MANIFEST = 1,
     CATCHUP_READ = 2,

@@ -117,6 +117,15 @@ static bool is_outdated(const struct group *g, node_id node)
     return false;
 }
 
+/* After a restart or in another term, the files may differ from the manifest's.
+ * Repairs and older releases send no term. */
+static bool is_of_another_term(const struct group *g, const uint8_t *read,
+                               size_t size)
+{
+    return size >= 29 && (g->raft.state != RAFT_LEADER ||
+                          g->raft.current_term != le_get64(read + 21));
+}
+
 static void answer_go(struct group *g, struct rpc_request *request,
                       node_id from, uint64_t index)
 {
@@ -278,7 +287,8 @@ static void serve(void *arg, struct rpc_request *request, node_id from,
     g = raft_host_find(host, &id);
     size -= CATCHUP_REQUEST_HEAD;
     if (g == NULL || g->life != GROUP_OPEN ||
-        (body[20] == CATCHUP_READ && is_outdated(g, from)))
+        (body[20] == CATCHUP_READ &&
+         (is_outdated(g, from) || is_of_another_term(g, p, size))))
         rpc_respond(request, ERR_NOT_FOUND, NULL, 0);
     else if (body[20] == CATCHUP_LAST)
         proof_serve(g, request);

@@ -983,6 +983,28 @@ static bool is_receiving(void *arg)
     return is_alive(&nodes[2]) && t->rx.active && t->rx.written > least;
 }
 
+/* Its files may have changed, although the same broker leads again. */
+START_TEST(test_catchup__a_restarted_leader_serves_no_old_manifest)
+{
+    uint64_t least = 1 << 20;
+    start(3);
+    sim_node_crash(nodes[2].sim_node, SIM_KILL);
+    write_entries(4 * WINDOW);
+    sim_net_bandwidth(sim, 2 << 20);
+    restart(&nodes[2]);
+    ck_assert(sim_run_while_not(sim, is_receiving, &least, 60 * SIM_S));
+    int manifests = nodes[2].begins;
+    sim_node_crash(nodes[1].sim_node, SIM_KILL);
+    sim_node_crash(nodes[0].sim_node, SIM_KILL);
+    restart(&nodes[0]);
+    ck_assert(sim_run_while_not(sim, first_leads, NULL, 120 * SIM_S));
+    ck_assert_int_gt(nodes[2].begins, manifests);
+    restart(&nodes[1]);
+    expect_equal();
+    finish();
+}
+END_TEST
+
 START_TEST(test_catchup__survives_crashes_of_both_sides)
 {
     start(3 + (uint64_t)_i);
@@ -1051,6 +1073,7 @@ int main(void)
                         4, 7);
     tcase_add_test(tc, test_catchup__from_a_leader_that_cannot_commit);
     tcase_add_test(tc, test_catchup__waits_on_a_full_disk);
+    tcase_add_test(tc, test_catchup__a_restarted_leader_serves_no_old_manifest);
     tcase_add_test(tc, test_catchup__never_takes_what_is_damaged);
     tcase_add_loop_test(tc, test_catchup__survives_crashes_of_both_sides, 0,
                         10);
