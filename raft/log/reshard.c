@@ -325,11 +325,11 @@ static void log_entries(struct reshard *job)
                 }
                 return;
             }
+            env_timer_stop(&job->patience);
             wal_append_entry(job->wal, &m->id, e->index, e->term, e->type, &iov,
                              1, NULL);
         }
     }
-    env_timer_stop(&job->patience);
     job->all_logged = true;
     wal_flush(job->wal);
 }
@@ -359,11 +359,10 @@ static void on_file_begins(void *arg)
     }
 }
 
+/* Only a hint: there may still be no room. */
 static void on_room(void *arg)
 {
-    struct reshard *job = arg;
-    env_timer_stop(&job->patience);
-    log_entries(job);
+    log_entries(arg);
 }
 
 static void patience_over(struct env_timer *timer)

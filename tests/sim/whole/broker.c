@@ -28,9 +28,15 @@ static void on_failed(void *arg, const char *sentence)
     bool removed =
         drainer_has(b->world, b->at) && strstr(sentence, "was removed") != NULL;
     const char *advice = strstr(sentence, "Set shards=");
-    if (advice != NULL && nemesis_rots(b->world, b->at) &&
-        strstr(sentence, "corrupt") != NULL) {
-        b->n_shards = (unsigned)strtoul(strchr(advice, '=') + 1, NULL, 10);
+    unsigned advised =
+        advice == NULL ? 0
+                       : (unsigned)strtoul(strchr(advice, '=') + 1, NULL, 10);
+    /* After a crash, fewer shards may lack space for the unflushed entries. */
+    bool overflows =
+        advised > b->n_shards && strstr(sentence, "no space") != NULL;
+    if (overflows || (advised > 0 && nemesis_rots(b->world, b->at) &&
+                      strstr(sentence, "corrupt") != NULL)) {
+        b->n_shards = advised;
     } else if (!b->may_fail && !removed && !copies_excuse(b, sentence) &&
                !corruption_excuses(b)) {
         sim_fail(b->world->sim, "b%d cannot run: %s", b->at, sentence);

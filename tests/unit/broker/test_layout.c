@@ -18,6 +18,9 @@ static struct sim *sim;
 static struct sim_node *node;
 /* What recovery finds after it has passed over a corrupt record of a vote. */
 static bool wal_lacks_checkpointed_votes;
+/* Together, such entries exceed one shard's log buffer. */
+static bool has_large_entries;
+#define LARGE_ENTRY_BYTES (64 << 10)
 
 /* Group k: settled 10 k when k is odd (known to the checkpoint), else new;
  * k entries behind that; the last group is deleted. */
@@ -92,12 +95,13 @@ static enum err log_open(struct open_log *log, struct env *env, const char *dir,
                                        .wants_settled = on_wants,
                                        .evict = on_evict,
                                        .room = nothing};
-    struct wal_options options = {.env = env,
-                                  .dir = dir,
-                                  .must_exist = must_exist,
-                                  .file_bytes = 1 << 20,
-                                  .bytes_max = 8 << 20,
-                                  .buffer_bytes_max = 4 << 20};
+    struct wal_options options = {
+        .env = env,
+        .dir = dir,
+        .must_exist = must_exist,
+        .file_bytes = has_large_entries ? 8 << 20 : 1 << 20,
+        .bytes_max = has_large_entries ? 32 << 20 : 8 << 20,
+        .buffer_bytes_max = 4 << 20};
     *log = (struct open_log){0};
     enum err e = checkpoint_load(env, dir, &log->checkpoint);
     log->has_checkpoint = e == ERR_OK;
@@ -158,9 +162,10 @@ static void make_old(struct env *env, void *arg)
             wal_append_create(wal, &creation);
             for (uint64_t i = 1; i <= k; i++) {
                 uint64_t index = settled_of_group(k) + i;
-                char text[32];
+                static char text[LARGE_ENTRY_BYTES];
                 int n = snprintf(text, sizeof text, "%u:%llu", k,
                                  (unsigned long long)index);
+                n = has_large_entries ? LARGE_ENTRY_BYTES : n;
                 struct iovec iov = {text, (size_t)n};
                 ck_assert(wal_reserve(wal, (uint64_t)n, 1));
                 wal_append_entry(wal, &id, (log_index){index}, (raft_term_t){3},
@@ -222,7 +227,8 @@ static void audit_group(struct audit *audit, const struct open_log *log,
         ck_assert_uint_eq(e->term.v, 3);
         int n = snprintf(text, sizeof text, "%u:%llu", k,
                          (unsigned long long)e->index.v);
-        ck_assert_uint_eq(e->place.size, (unsigned)n);
+        ck_assert_uint_eq(e->place.size,
+                          has_large_entries ? LARGE_ENTRY_BYTES : (unsigned)n);
         ck_assert_mem_eq(e->place.payload, text, (size_t)n);
     }
 }
@@ -325,6 +331,21 @@ START_TEST(test_layout__moves_to_more_and_fewer_shards)
     ck_assert_msg(move.ok, "%s", move.sentence);
     sim_node_crash(node, SIM_DROP_ALL);
     ck_assert_uint_eq(audit_disk(), numbers[_i]);
+    sim_free(sim);
+}
+END_TEST
+
+START_TEST(test_layout__says_when_the_entries_do_not_fit_fewer_shards)
+{
+    struct move move = {.n_shards = 1};
+    has_large_entries = true;
+    begin(1);
+    sim_node_start(node, move_boot, &move);
+    ck_assert(sim_run_while_not(sim, is_done, &move, 60 * SIM_S));
+    ck_assert(!move.ok);
+    ck_assert_ptr_nonnull(
+        strstr(move.sentence, "Set shards=3, start and stop"));
+    ck_assert_uint_eq(audit_disk(), FROM);
     sim_free(sim);
 }
 END_TEST
@@ -495,6 +516,8 @@ int main(void)
                         0, 4);
     tcase_add_test(tcase,
                    test_layout__keeps_a_vote_that_only_the_checkpoint_has);
+    tcase_add_test(tcase,
+                   test_layout__says_when_the_entries_do_not_fit_fewer_shards);
     tcase_add_test(tcase, test_layout__a_failing_disk_loses_nothing);
     tcase_add_test(tcase, test_layout__a_missing_log_is_not_replaced);
     tcase_add_loop_test(tcase, test_layout__a_corrupt_shard_is_not_replaced, 0,
