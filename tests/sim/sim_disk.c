@@ -1862,10 +1862,14 @@ enum err sim_file_rename(struct env *env, const char *from, const char *to)
     return ERR_OK;
 }
 
-static void unlink_name(struct sim_disk *disk, const struct name *name)
+/* `tree`, if not NULL, is the directory that is removed with the name. An fsync
+ * of its parent also makes the removal durable. */
+static void unlink_name(struct sim_disk *disk, const struct name *name,
+                        const char *tree)
 {
     struct op *op = op_new(disk, OP_UNLINK, name->inode);
     op->path = sim_strdup(name->path);
+    op->to = tree == NULL ? NULL : sim_strdup(tree);
     op_apply(disk, op, false);
     op_done(disk, SIM_DISK_NAME);
 }
@@ -1881,7 +1885,7 @@ enum err sim_file_unlink(struct env *env, const char *path)
     }
     enum err e = name->inode == NULL ? ERR_IO : name_op_begin(disk, clean);
     if (e == ERR_OK) {
-        unlink_name(disk, name);
+        unlink_name(disk, name, NULL);
     }
     return e;
 }
@@ -1985,7 +1989,7 @@ enum err sim_dir_remove(struct env *env, const char *path)
         if (!itself && !is_below(name->path, clean)) {
             i++;
         } else if (name->inode != NULL) {
-            unlink_name(disk, name);
+            unlink_name(disk, name, clean);
         } else { /* directories go at once, and come back with their files */
             char *gone = sim_strdup(name->path);
             names_remove(disk, &disk->seen, gone);

@@ -245,7 +245,8 @@ START_TEST(test_disk__directories)
     crash(SIM_DROP_ALL);
     ck_assert(holds("/d/e/f/y", "1")); /* not synced: back again */
     ck_assert_int_eq(env_dir_remove(env, "/d/e"), ERR_OK);
-    ck_assert_int_eq(env_fs_sync(env, "/d"), ERR_OK);
+    ck_assert_int_eq(_i == 0 ? env_fs_sync(env, "/d") : env_dir_sync(env, "/d"),
+                     ERR_OK);
     crash(SIM_DROP_ALL);
     ck_assert_int_eq(env_dir_list(env, "/d/e/f", count_name, &n),
                      ERR_NOT_FOUND);
@@ -505,7 +506,7 @@ int main(void)
         tc, test_disk__earlier_unsynced_write_never_undoes_a_durable_one);
     tcase_add_test(tc, test_disk__unsynced_is_kept_dropped_or_torn);
     tcase_add_test(tc, test_disk__names_need_a_directory_sync);
-    tcase_add_test(tc, test_disk__directories);
+    tcase_add_loop_test(tc, test_disk__directories, 0, 2);
     tcase_add_test(tc, test_disk__write_whole_is_atomic);
     tcase_add_test(tc, test_disk__crash_cuts_a_running_work);
     tcase_add_test(tc, test_disk__failed_sync_loses_what_it_covered);
