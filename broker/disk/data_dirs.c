@@ -603,6 +603,13 @@ static void list_replicas(struct env *env, struct data_dirs *dirs)
             atomic_fetch_add(&dirs->all[one->dir].n_replicas, 1);
         }
     }
+    /* Deleted copies must not return (relocation_clean), even if a kill has
+     * interrupted their deletion. An error only risks such a leftover. */
+    for (int i = 0; i < dirs->n; i++) {
+        if (!atomic_load(&dirs->all[i].failed)) {
+            (void)!env_dir_sync(env, dirs->all[i].partitions);
+        }
+    }
 }
 
 static void note_only_copy(void *arg, const char *name)

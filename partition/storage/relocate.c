@@ -372,7 +372,13 @@ enum err relocation_clean(struct relocation *r)
         e = relocation_complete(r->env, r->to);
     }
     const char *dir = r->counts ? r->from : r->to;
-    return e == ERR_OK ? removal_discard(r->env, dir, REMOVAL_COPY) : e;
+    e = e == ERR_OK ? removal_discard(r->env, dir, REMOVAL_COPY) : e;
+    /* If a power loss brought this copy back after the replica's deletion, it
+     * would be kept as the last one. */
+    char parent[LIMIT_PATH];
+    snprintf(parent, sizeof parent, "%.*s", (int)(strrchr(dir, '/') - dir),
+             dir);
+    return e == ERR_OK ? env_dir_sync(r->env, parent) : e;
 }
 
 void relocation_free(struct relocation *r)

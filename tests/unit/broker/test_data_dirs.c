@@ -945,6 +945,26 @@ TEST(test_data_dirs__replicas_move)
     sim_free(sim);
 }
 
+static void count_moved_away(void *count, const char *path, uint64_t size)
+{
+    (void)size;
+    *(int *)count += strstr(path, "/~moved") != NULL;
+}
+
+TEST(test_data_dirs__a_power_loss_brings_no_old_copy_back)
+{
+    int old_copies = 0;
+    begin(5);
+    sim_run_for(sim, 150 * SIM_S); /* until every replica has files */
+    remember();
+    move_all();
+    ck_assert(sim_run_while_not(sim, all_moved, NULL, 120 * SIM_S));
+    stop_at_once(0, SIM_DROP_ALL);
+    sim_disk_list(units[0].node, count_moved_away, &old_copies);
+    ck_assert_int_eq(old_copies, 0);
+    sim_free(sim);
+}
+
 TEST(test_data_dirs__moves_are_forgotten_with_their_topic)
 {
     struct metadata_call call = {.cb = on_deleted};
