@@ -81,7 +81,7 @@
 #define LIMIT_SMALL_MOVES 1024
 /* While producers are active, at most this many moves that repair nothing. Each
  * costs every shard processor time, however few bytes it copies. */
-#define LIMIT_OPTIONAL_MOVES 128
+#define LIMIT_OPTIONAL_MOVES 48
 /* How long a move's destination may be down, as for a restart, before another
  * broker is chosen. */
 #define LIMIT_DRAIN_AWAY_MS 120000
