@@ -72,6 +72,7 @@ struct op {
     uint64_t offset, size;
     uint8_t *data; /* NULL: zeros */
     char *path, *to;
+    char *removed_with;  /* a directory above the name; or NULL */
     bool durable;        /* a write that is its own sync */
     bool cached;         /* written through an ENV_FILE_CACHED file */
     bool lost;           /* a sync of it failed: no later one covers it */
@@ -380,6 +381,7 @@ static void op_free(struct sim_disk *disk, struct op *op)
     mem_free(op->data);
     mem_free(op->path);
     mem_free(op->to);
+    mem_free(op->removed_with);
     mem_free(op);
 }
 
@@ -467,7 +469,9 @@ static bool sync_covers(const struct sim_disk *disk, const struct op *sync,
     }
     return all || (sync->kind == OP_SYNC_DIR &&
                    (is_child_of(op->path, sync->path) ||
-                    (op->to != NULL && is_child_of(op->to, sync->path))));
+                    (op->to != NULL && is_child_of(op->to, sync->path)) ||
+                    (op->removed_with != NULL &&
+                     is_child_of(op->removed_with, sync->path))));
 }
 
 /* Takes the bytes low..high out of an earlier write of the same file: they
@@ -1862,14 +1866,10 @@ enum err sim_file_rename(struct env *env, const char *from, const char *to)
     return ERR_OK;
 }
 
-/* `tree`, if not NULL, is the directory that is removed with the name. An fsync
- * of its parent also makes the removal durable. */
-static void unlink_name(struct sim_disk *disk, const struct name *name,
-                        const char *tree)
+static void unlink_name(struct sim_disk *disk, const struct name *name)
 {
     struct op *op = op_new(disk, OP_UNLINK, name->inode);
     op->path = sim_strdup(name->path);
-    op->to = tree == NULL ? NULL : sim_strdup(tree);
     op_apply(disk, op, false);
     op_done(disk, SIM_DISK_NAME);
 }
@@ -1885,7 +1885,7 @@ enum err sim_file_unlink(struct env *env, const char *path)
     }
     enum err e = name->inode == NULL ? ERR_IO : name_op_begin(disk, clean);
     if (e == ERR_OK) {
-        unlink_name(disk, name, NULL);
+        unlink_name(disk, name);
     }
     return e;
 }
@@ -1989,12 +1989,20 @@ enum err sim_dir_remove(struct env *env, const char *path)
         if (!itself && !is_below(name->path, clean)) {
             i++;
         } else if (name->inode != NULL) {
-            unlink_name(disk, name, clean);
+            unlink_name(disk, name);
         } else { /* directories go at once, and come back with their files */
             char *gone = sim_strdup(name->path);
             names_remove(disk, &disk->seen, gone);
             names_remove(disk, &disk->durable, gone);
             mem_free(gone);
+        }
+    }
+    /* An fsync of the parent settles all that happened to the names in it. */
+    for (struct op *op = disk->first; op != NULL && e == ERR_OK;
+         op = op->next) {
+        if (op_is_name(op) && op->removed_with == NULL &&
+            is_below(op->path, clean)) {
+            op->removed_with = sim_strdup(clean);
         }
     }
     return e;
