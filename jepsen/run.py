@@ -50,9 +50,11 @@ BOTH_ENDS = re.compile(r"transactions +[1-9]\d* committed, [1-9]")
 PROCESS = re.compile(r":process (\d+), ")
 CLIENT_BUG = re.compile(r"rdkafka_\w+\.c:\d+: .*Assertion|"
                         r"\*\*\* rdkafka_\w+\.c:\d+:\w+: assert: ")
-# librdkafka issue 4519: rd_kafka_destroy waits for a thread that never exits. A worker
-# that waits anywhere else may be waiting for a broker.
-DESTROY_BUG = re.compile(r"\(thrd_join\+.*\n.*librdkafka\.so")
+# librdkafka issue 4519: rd_kafka_destroy waits for a thread that never exits. Issue 4884: a closing
+# consumer waits for its own terminated group handler. A worker that waits anywhere else may be
+# waiting for a broker.
+CLOSE_BUG = re.compile(r"\(thrd_join\+.*\n.*librdkafka\.so|"
+                       r"\(rd_kafka_assign\+.*\n.*\n.*\(rd_kafka_consumer_close\+")
 
 
 def options():
@@ -146,8 +148,8 @@ class Client:
         if status == -signal.SIGABRT and bug:
             self.run.cluster.remark("a librdkafka assertion aborted a worker: " +
                                     bug.group(0)[:200])
-        elif status == -signal.SIGALRM and DESTROY_BUG.search(log):
-            self.run.cluster.remark("a worker hung in rd_kafka_destroy (librdkafka issue 4519)")
+        elif status == -signal.SIGALRM and CLOSE_BUG.search(log):
+            self.run.cluster.remark("a worker hung while closing (librdkafka issue 4519 or 4884)")
         elif status == -signal.SIGALRM:
             self.run.cluster.problem("worker %d hung while it closed a client; its stack is in %s" %
                                      (self.base, self.log))
