@@ -123,7 +123,7 @@ def test_pending_jobs_survive_failover_and_failback(build, first_port, west):
         # The start offsets are equal, but only the old primary has finished the last job.
         west.run("group reset-offsets post --share -t post --to 1 --yes")
         west.write("post", [b"new"])
-        old.start(node)
+        old.start()
         back = Link("post", west, old)
         back.create("--failback --yes")
         back.catch_up("post")
