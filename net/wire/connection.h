@@ -13,7 +13,8 @@
  * A connection at a bound is not read, or its next request is not begun, until
  * there is room. A request that may be answered with much (Fetch) is begun
  * only when all before it are answered and taken. Any other read waits until
- * the earlier requests of other APIs are answered. */
+ * the earlier requests of other APIs are answered, and EndTxn until the earlier
+ * writes are. */
 #ifndef NET_WIRE_CONNECTION_H
 #define NET_WIRE_CONNECTION_H
 

@@ -211,11 +211,14 @@ static void produce_begun(struct slot *s)
 }
 
 /* As in Kafka, a read sees the effect of the connection's earlier requests, and
- * is not older than their responses. Reads of one API may run side by side. */
+ * is not older than their responses. Reads of one API may run side by side.
+ * EndTxn follows earlier writes, because librdkafka aborts a transaction
+ * without waiting for the request that begins it. */
 static bool must_follow(const struct slot *s)
 {
-    return api_only_reads(s->rq.api_key) &&
-           s->prev->rq.api_key != s->rq.api_key;
+    int16_t key = s->rq.api_key, before = s->prev->rq.api_key;
+    return before != key && (api_only_reads(key) ||
+                             (key == API_END_TXN && !api_only_reads(before)));
 }
 
 static bool may_begin(const struct connection *c, const struct slot *s)

@@ -265,6 +265,35 @@ def test_reads_see_the_earlier_writes_of_their_connection(client):
     assert [listed_end(response) for response in responses[1::2]] == [1, 2, 3, 4, 5]
 
 
+def error_codes(message):
+    if isinstance(message, list):
+        return {code for item in message for code in error_codes(item)}
+    if not isinstance(message, dict):
+        return set()
+    own = {value for name, value in message.items() if name.endswith("error_code")}
+    return own | error_codes(list(message.values()))
+
+
+def test_an_abort_does_not_overtake_the_start_of_its_transaction(cluster, client):
+    """librdkafka aborts without waiting for the response to AddPartitionsToTxn, which the
+    coordinator holds until the previous transaction's markers are written."""
+    cluster.call("topic create aborted -p 1")
+    given = client.init_producer("aborter")
+    me = {name: given[name] for name in ("producer_id", "producer_epoch")}
+    me["transactional_id"] = "aborter"
+    added = {**me, "topics": [{"name": "aborted", "partitions": [0]}]}
+    add = ("add_partitions_to_txn", 3, {f"v3_and_below_{k}": v for k, v in added.items()})
+    commit, abort = (("end_txn", 3, {**me, "committed": commits}) for commits in (True, False))
+    (log,) = client.request("metadata", 12, topics=[{"name": "__transaction_state"}])["topics"]
+    held = {"topic_id": log["topic_id"], "partitions": list(range(len(log["partitions"])))}
+    hold = ("hold_commits", 0, {"hold_id": log["topic_id"], "duration_ms": 500, "topics": [held]})
+    with contextlib.closing(client.connect()) as connection:
+        assert error_codes(connection.ask(*add)) == {0}
+        comes_to(lambda: error_codes(connection.ask(*hold)), lambda codes: codes == {0})
+        assert error_codes(connection.ask(*commit)) == {0}
+    assert error_codes(list(pipelined(client, add, abort))) == {0}
+
+
 def test_records_that_arrive_too_old_can_still_be_read(cluster):
     """Applications replay old data, and tests of Kafka Streams use timestamps near 0."""
 
