@@ -42,6 +42,9 @@ class Writer:
 
     def __init__(self, cluster, name, transactional=False):
         settings = {"transaction.timeout.ms": 3600000} if transactional else {}
+        if name == "markers":
+            # One batch per write(). A batch that is trimmed whole may need no marker.
+            settings["linger.ms"] = 60000
         self.client = producer(cluster, name if transactional else None, **settings)
         self.values = (b"%s %d" % (name.encode(), n) for n in itertools.count())
         self.written = defaultdict(dict)  # {topic: {(partition, offset): value}}
