@@ -135,14 +135,19 @@ static struct settle_lane *lane_of(struct raft_host *host,
     return disk != NULL ? disk->lane : &host->flush.lane;
 }
 
-bool settle_busy(const struct raft_host *host)
+static bool any_round_is_running(const struct raft_host *host)
 {
-    bool busy = host->flush.lane.round != NULL || host->flush.postponed;
+    bool busy = host->flush.lane.round != NULL;
 
     for (const struct raft_disk *d = host->disks; d != NULL && !busy;
          d = d->next)
         busy = d->lane->round != NULL;
     return busy;
+}
+
+bool settle_busy(const struct raft_host *host)
+{
+    return host->flush.postponed || any_round_is_running(host);
 }
 
 bool settle_in_progress(const struct group *g)
@@ -1181,7 +1186,8 @@ void settle_poll(struct raft_host *host)
 
 void settle_now(struct raft_host *host)
 {
-    host->flush.postponed = host->wal != NULL && (wal_is_bypassing(host->wal) ||
+    host->flush.postponed = host->wal != NULL && (any_round_is_running(host) ||
+                                                  wal_is_bypassing(host->wal) ||
                                                   wal_watch_is_busy(host->wal));
     if (host->flush.postponed)
         return;

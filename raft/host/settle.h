@@ -48,7 +48,7 @@ struct host_flush {
     uint32_t ticks;         /* since the dirty Raft groups were visited */
     uint64_t visited_bytes; /* that the WAL had taken by then */
     bool wanted;            /* some Raft group needs a flush */
-    bool postponed;         /* settle_now waits for the WAL's bypass or check */
+    bool postponed;         /* settle_now waits for a round or for the WAL */
 };
 
 /* Whether the Raft group is part of a running flush round. */

@@ -226,6 +226,38 @@ TEST(test_quiet__a_stop_does_not_grow_with_the_partitions)
     ck_assert_uint_le(stop_and_restart(3000), few + few / 4);
 }
 
+static bool is_flushing(void *arg)
+{
+    (void)arg;
+    return settle_busy(host());
+}
+
+static void add_segment_size(void *bytes, const char *path, uint64_t size)
+{
+    if (strstr(path, "/t-1.") != NULL && strstr(path, ".log") != NULL) {
+        *(uint64_t *)bytes += size;
+    }
+}
+
+TEST(test_quiet__a_stop_during_a_flush_flushes_the_others)
+{
+    uint64_t before = 0, after = 0;
+    begin(2, "settle.interval.ms=60000\n");
+    produce(1, 200);
+    sim_disk_latency(broker.node, 0, 0, 50 * SIM_MS);
+    sim_node_call(broker.node, 0, flush_all, NULL);
+    ck_assert(sim_run_while_not(sim, is_flushing, NULL, SIM_S));
+    ck_assert_uint_eq(produce(2, 8000), 0);
+    ck_assert(is_flushing(NULL));
+    sim_disk_list(broker.node, add_segment_size, &before);
+    unit_broker_stop(&broker);
+    ck_assert(
+        sim_run_while_not(sim, unit_broker_is_stopped, &broker, 9 * SIM_S));
+    sim_disk_list(broker.node, add_segment_size, &after);
+    ck_assert_uint_gt(after, before);
+    unit_broker_free(&broker);
+}
+
 TEST(test_quiet__retention_does_not_wait_for_a_turn)
 {
     begin(1000, "log.retention.ms=30000\n");
