@@ -45,6 +45,17 @@ void follower_pace_on_match(const struct group *g, struct group_peer *peer)
     }
 }
 
+/* A broker that catches up fills its own disk, so it is late whatever the
+ * producers do. It needs their help only if they overload this broker too. */
+static bool is_worth_waiting_for(const struct group *g,
+                                 const struct group_peer *peer)
+{
+    return in_sync_is(g, peer) && !group_can_spare(g, peer->node) &&
+           (!raft_host_peer_is_recovering(g->host, peer->node) ||
+            wal_pacing_is_overloaded(&g->host->waiters.pacing,
+                                     env_now_ms(g->host->env)));
+}
+
 bool follower_pace_is_late(const struct group *g)
 {
     for (int i = 0; i < g->n_peers && g->raft.state == RAFT_LEADER; i++) {
@@ -52,7 +63,7 @@ bool follower_pace_is_late(const struct group *g)
         bool is_late = group_now(g) < peer->pace.paused_until_ms ||
                        (peer->match < g->raft.commit_index &&
                         wait_ms(g, peer) > WAL_PACING_LATE_MS);
-        if (is_late && in_sync_is(g, peer) && !group_can_spare(g, peer->node)) {
+        if (is_late && is_worth_waiting_for(g, peer)) {
             return true;
         }
     }

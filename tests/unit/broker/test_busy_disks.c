@@ -206,6 +206,26 @@ TEST(test_busy_disks__leadership_returns_after_the_catch_up)
     sim_free(sim);
 }
 
+/* The bursts keep the leaders' disks busy for a fifth of the time. They go to
+ * the partitions in which the returning broker is in sync. */
+TEST(test_busy_disks__producers_do_not_wait_for_a_broker_that_catches_up)
+{
+    (void)restart_with_a_backlog();
+    sim_disk_bandwidth(units[2].node, 5 * MB);
+    sim_run_for(sim, 3 * SIM_S);
+    longest_wait_ns = 0;
+    for (int burst = 0; burst < 12; burst++) {
+        for (int32_t i = PARTITIONS / 2; i < PARTITIONS; i++) {
+            produce(i);
+        }
+        sim_run_for(sim, 600 * SIM_MS);
+    }
+    ck_assert(sim_run_while_not(sim, is_acknowledged, NULL, 10 * SIM_S));
+    ck_assert_int_eq(n_led(2), 0);
+    ck_assert_uint_lt(longest_wait_ns, 500 * SIM_MS);
+    sim_free(sim);
+}
+
 static bool was_in_sync(void *unit)
 {
     return ((struct unit_broker *)unit)->broker->was_in_sync;
