@@ -3,7 +3,7 @@
 Each takes the arguments BOOTSTRAP GROUP TOPIC..., and joins the group at the library's default
 settings, except that it starts at the earliest offset. It commits as the library's own examples
 do, prints "TOPIC,OFFSET,KEY,VALUE" for each record, with the key and value in hexadecimal, and
-exits on any error that reaches the application.
+exits on any error that reaches the application, except a connection error of kafka-python 3.
 """
 
 import os
