@@ -27,7 +27,7 @@ from manual import REPOSITORY, blocks
 PAGES = (REPOSITORY / "docs/kubernetes.md", REPOSITORY / "docs/kubernetes-recovery.md")
 # Each pair has a name in the manual, and the name on the test's node.
 MANUAL_REGISTRY, REGISTRY = "registry.example.com", "docker.io/library"
-MANUAL_PREFIX, SERVICE_PREFIX = "10.96.0.", SERVICE_SUBNET.removesuffix("0/24")
+MANUAL_PREFIX, SERVICE_PREFIX = "10.96.0.", SERVICE_SUBNET.removesuffix("0/22")
 GROUP = "shop-reader"
 # The manual recommends this for librdkafka. It is the default of Java's clients.
 CONNECT_TIMEOUT = "-Xsocket.connection.setup.timeout.ms=10000"

@@ -19,7 +19,8 @@ import build as image_build
 
 NODE, ZONE = "node-1", "zone-a"
 ADDRESS, POD_SUBNET = "198.18.45.1", "198.18.45.0/24"  # from the range reserved for tests
-API_ADDRESS, SERVICE_SUBNET = "198.18.46.1", "198.18.46.0/24"
+# Kubernetes assigns the first sixteenth of this range last, and the fixed addresses must be in it.
+API_ADDRESS, SERVICE_SUBNET = "198.18.48.1", "198.18.48.0/22"
 SOCKET = "/run/containerd/containerd.sock"
 START_S = 300
 # The kubelet sets these for the whole machine, unless they appear to have these values.
