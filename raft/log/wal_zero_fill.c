@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/env/disk_space.h"
+#include "base/env/restore/file_restore.h"
 #include "base/env/scheduler/io_scheduler.h"
 #include "base/log/log.h"
 #include "raft/limits.h"
@@ -98,6 +99,18 @@ static void file_remove(struct env *env, const char *path,
     }
 }
 
+/* The name must be durable before wal.meta lists it. Until then, nothing
+ * restores the file if somebody deletes it (wal_watch.h). */
+static enum err sync_new_name(struct env *env, const struct wal_fill *fill)
+{
+    enum err e = env_dir_sync(env, fill->dir);
+    if (e == ERR_OK &&
+        env_file_place(fill->file, fill->path) != FILE_IN_PLACE) {
+        return ERR_NOT_FOUND;
+    }
+    return e;
+}
+
 static enum err fill_step(struct env *env, struct wal_fill *fill)
 {
     enum err e =
@@ -113,8 +126,7 @@ static enum err fill_step(struct env *env, struct wal_fill *fill)
     }
     e = env_file_sync(fill->file);
     if (e == ERR_OK && fill->extends == NULL) {
-        /* The file's name must be durable before wal.meta lists it. */
-        e = env_dir_sync(env, fill->dir);
+        e = sync_new_name(env, fill);
     }
     if (e == ERR_OK) {
         e = env_file_write_whole(env, fill->meta_path, fill->meta,

@@ -3,7 +3,9 @@
 #include "broker/shard/shard.h"
 #include "partition/partition_impl.h"
 #include "partition/storage/removal/removal.h"
+#include "raft/host/host_impl.h"
 #include "raft/host/settle.h"
+#include "raft/log/wal_zero_fill.h"
 #include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/share/share_world.h"
 
@@ -314,4 +316,34 @@ TEST(test_deleted_files__a_failing_restore_ends_no_broker)
     }
     world_run_ms(10000);
     restart_and_expect(30);
+}
+
+TEST_CASE("new_wal_file", .timeout = 900, .setup = world_begin,
+          .teardown = world_end);
+
+static bool is_filling(int broker)
+{
+    return wal_fill_in_progress(
+        broker_shard(world.brokers[broker].broker, 0)->host->wal);
+}
+
+static int find_files(int broker, const struct damage *damage)
+{
+    found.damage = damage;
+    found.n = 0;
+    sim_disk_list(world.brokers[broker].node, note_path, NULL);
+    return found.n;
+}
+
+/* The check does not know a file until its zeros are written. */
+TEST(test_deleted_files__the_wal_lists_no_file_that_vanished_unfinished, 0, 2)
+{
+    const struct damage damage = {"/shard-0/wal-00000002",
+                                  _i == 0 ? DELETE : REPLACE};
+    world_produce(0, 2, 5);
+    WORLD_AWAIT(find_files(0, &damage) > 0);
+    ck_assert(is_filling(0));
+    sim_node_call(world.brokers[0].node, 0, harm_files, NULL);
+    WORLD_AWAIT(!is_filling(0));
+    restart_and_expect(10);
 }
