@@ -11,7 +11,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from fetch import cache, once, script
-from harness import Failed, expect, run
+from harness import Failed, die_with_parent, expect, run
 from launcher import Cluster
 from kafka_path import kafka_path
 from kept import Kept
@@ -223,7 +223,7 @@ class Librdkafka:
         with open(out, "wb") as f:
             child = subprocess.Popen(args, cwd=self.tests, env=env, stdout=f,
                                      stderr=f, stdin=subprocess.DEVNULL,
-                                     start_new_session=True)
+                                     start_new_session=True, preexec_fn=die_with_parent)
             try:
                 status = child.wait(seconds)
             except subprocess.TimeoutExpired:
