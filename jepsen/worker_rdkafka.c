@@ -5,6 +5,7 @@
 #include <execinfo.h>
 #include <inttypes.h>
 #include <librdkafka/rdkafka.h>
+#include <pthread.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -52,6 +53,8 @@ struct rd {
     bool txn_ready; /* this one is initialised */
     struct reading r;
     struct buffer rebalanced; /* keys, since the last poll */
+    pthread_mutex_t mutex;    /* for `requeried` */
+    struct buffer requeried;  /* keys, since the last rebalance: see on_log */
 };
 
 /* ---- clients ------------------------------------------------------------- */
@@ -152,20 +155,51 @@ static rd_kafka_t *producer_new(struct rd *x)
     return client_new(RD_KAFKA_PRODUCER, conf);
 }
 
+static void append_key(struct buffer *keys, const char *topic, size_t length,
+                       int32_t partition)
+{
+    char text[32];
+    int n = snprintf(text, sizeof text, "%" PRId64 " ",
+                     key_of_topic(topic, length, partition));
+
+    buffer_append(keys, text, (size_t)n);
+}
+
+/* A ListOffsets response from before a rebalance makes librdkafka ask again
+ * 500 ms later, even if it has a position by then. It then returns to the log
+ * start offset, with Kafka too. Only its debug log shows that. */
+static void on_log(const rd_kafka_t *rk, int level, const char *facility,
+                   const char *line)
+{
+    const char *end = strstr(line, "]: outdated offset response");
+
+    (void)level;
+    (void)facility;
+    if (end == NULL && strstr(line, " in state active") != NULL)
+        end = strstr(line, "]: timed offset query");
+    if (end == NULL)
+        return;
+    /* Both lines have " TOPIC [PARTITION" before `end`. */
+    const char *bracket = memrchr(line, '[', (size_t)(end - line));
+    const char *space = memrchr(line, ' ', (size_t)(bracket - 1 - line));
+    struct rd *x = rd_kafka_opaque(rk);
+    pthread_mutex_lock(&x->mutex);
+    append_key(&x->requeried, space + 1, (size_t)(bracket - space - 2),
+               (int32_t)strtol(bracket + 1, NULL, 10));
+    pthread_mutex_unlock(&x->mutex);
+}
+
 static void on_rebalance(rd_kafka_t *rk, rd_kafka_resp_err_t err,
                          rd_kafka_topic_partition_list_t *list, void *arg)
 {
     struct rd *x = arg;
 
-    for (int i = 0; i < list->cnt; i++) {
-        char text[32];
-        int64_t key =
-            key_of_topic(list->elems[i].topic, strlen(list->elems[i].topic),
-                         list->elems[i].partition);
-        int n = snprintf(text, sizeof text, "%" PRId64 " ", key);
-
-        buffer_append(&x->rebalanced, text, (size_t)n);
-    }
+    for (int i = 0; i < list->cnt; i++)
+        append_key(&x->rebalanced, list->elems[i].topic,
+                   strlen(list->elems[i].topic), list->elems[i].partition);
+    pthread_mutex_lock(&x->mutex);
+    buffer_clear(&x->requeried);
+    pthread_mutex_unlock(&x->mutex);
     if (err == RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS)
         rd_kafka_assign(rk, list);
     else
@@ -189,8 +223,11 @@ static rd_kafka_t *consumer_new(struct rd *x)
     set(conf, "allow.auto.create.topics", "true");
     if (x->w->load->transactions) /* a log may end with markers */
         set(conf, "enable.partition.eof", "true");
-    if (x->subscribes)
+    if (x->subscribes) {
         rd_kafka_conf_set_rebalance_cb(conf, on_rebalance);
+        rd_kafka_conf_set_log_cb(conf, on_log);
+        set(conf, "debug", "topic");
+    }
     rk = client_new(RD_KAFKA_CONSUMER, conf);
     rd_kafka_poll_set_consumer(rk);
     return rk;
@@ -502,6 +539,10 @@ static void op_poll(struct rd *x)
     buffer_clear(&x->rebalanced);
     reading_poll_begin(&x->r);
     poll_many(x);
+    pthread_mutex_lock(&x->mutex);
+    if (x->requeried.size > 0)
+        buffer_append(&x->rebalanced, x->requeried.data, x->requeried.size);
+    pthread_mutex_unlock(&x->mutex);
     if (x->rebalanced.size > 0) {
         buffer_append(&more, ", :rebalance-log [{:keys [", 26);
         buffer_append(&more, x->rebalanced.data, x->rebalanced.size);
@@ -521,7 +562,8 @@ static bool rd_begin(struct rd *x, struct worker *w, bool subscribes,
 {
     char name[40];
 
-    *x = (struct rd){.w = w, .subscribes = subscribes};
+    *x = (struct rd){
+        .w = w, .subscribes = subscribes, .mutex = PTHREAD_MUTEX_INITIALIZER};
     x->transacts = w->load->transactions && w->load->steady == 0;
     reading_init(&x->r, w, &x->h);
     snprintf(name, sizeof name, "rdkafka-%" PRId64, w->process);
@@ -536,6 +578,7 @@ static void rd_end(struct rd *x)
     clients_close(x, false);
     history_close(&x->h);
     buffer_free(&x->rebalanced);
+    buffer_free(&x->requeried);
     reading_free(&x->r);
 }
 
