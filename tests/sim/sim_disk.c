@@ -1646,18 +1646,22 @@ static uint64_t iov_size(const struct sim_file *file, const struct iovec *iov,
     return size;
 }
 
-/* The pieces in one; NULL when they are all zeros. */
+/* Returns the buffers joined, or NULL if they hold only zeros. The WAL writes
+ * megabytes of zeros at every start, so those are not copied first. */
 static uint8_t *iov_gather(const struct iovec *iov, int n_iov, uint64_t size)
 {
+    bool zeros = true;
+    for (int i = 0; zeros && i < n_iov; i++) {
+        zeros = sim_all_zero(iov[i].iov_base, iov[i].iov_len);
+    }
+    if (zeros) {
+        return NULL;
+    }
     uint8_t *data = sim_alloc((size_t)size);
     size_t at = 0;
     for (int i = 0; i < n_iov; i++) {
         memcpy(data + at, iov[i].iov_base, iov[i].iov_len);
         at += iov[i].iov_len;
-    }
-    if (data[0] == 0 && memcmp(data, data + 1, (size_t)size - 1) == 0) {
-        mem_free(data);
-        return NULL;
     }
     return data;
 }

@@ -18,7 +18,7 @@ static void pages_reserve(struct sim_image *image, size_t n)
     image->n_pages = n;
 }
 
-static bool all_zero(const uint8_t *data, size_t size)
+bool sim_all_zero(const uint8_t *data, size_t size)
 {
     return size == 0 || (data[0] == 0 && memcmp(data, data + 1, size - 1) == 0);
 }
@@ -53,7 +53,7 @@ static void page_write(struct sim_image *image, uint64_t offset,
 {
     struct sim_page **page = &image->pages[offset / SIM_PAGE];
     size_t within = (size_t)(offset % SIM_PAGE);
-    bool zero = data == NULL || all_zero(data, size);
+    bool zero = data == NULL || sim_all_zero(data, size);
     if (zero && *page == NULL) {
         return;
     }

@@ -3,6 +3,7 @@
 #ifndef SIM_SIM_IMAGE_H
 #define SIM_SIM_IMAGE_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -29,5 +30,7 @@ size_t sim_image_read(const struct sim_image *image, uint64_t offset,
 void sim_image_truncate(struct sim_image *image, uint64_t size);
 void sim_image_copy(struct sim_image *to, const struct sim_image *from);
 void sim_image_free(struct sim_image *image);
+
+bool sim_all_zero(const uint8_t *data, size_t size);
 
 #endif

@@ -23,8 +23,6 @@
 #include "raft/group.h"
 #include "tests/unit/support/raft/open_replica.h"
 
-#define FAKE_ENTRIES 100000
-
 struct fake_entry {
     struct group_entry entry;
     uint8_t *bytes; /* NULL: evicted */
@@ -36,6 +34,7 @@ struct group {
     const struct group_ops *ops;
     void *sm;
     struct fake_entry *entries; /* [index - 1] */
+    size_t capacity;            /* of entries */
     log_index last, durable, written, commit, settled, evicted;
     raft_term_t settled_term, settle_term; /* of the job */
     struct group_role role;
@@ -180,13 +179,26 @@ static void fake_log(struct raft_host *h, const struct group_entry *e)
 }
 
 /* ---- entries ------------------------------------------------------------- */
+/* Makes room for the entry after the last. */
+static void fake_reserve(struct group *g)
+{
+    if (g->last.v < g->capacity) {
+        return;
+    }
+    size_t capacity = 2 * (size_t)g->last.v;
+    g->entries = mem_realloc(g->entries, capacity * sizeof *g->entries);
+    memset(g->entries + g->capacity, 0,
+           (capacity - g->capacity) * sizeof *g->entries);
+    g->capacity = capacity;
+}
+
 static log_index fake_append(struct group *g, raft_term_t term,
                              enum entry_type type, const struct iovec *iov,
                              int n, bool log)
 {
+    fake_reserve(g);
     struct fake_entry *f = &g->entries[g->last.v];
     uint32_t size = 0;
-    ASSERT(g->last.v < FAKE_ENTRIES);
     for (int i = 0; i < n; i++) {
         size += (uint32_t)iov[i].iov_len;
     }
@@ -382,9 +394,9 @@ static struct group *fake_new(struct raft_host *h,
     g->creation = *creation;
     g->ops = ops;
     g->sm = sm;
-    g->entries = mem_zalloc(FAKE_ENTRIES * sizeof *g->entries);
     g->role.leader = -1;
     g->last.v = g->durable.v = g->commit.v = g->settled.v = g->evicted.v = 1;
+    fake_reserve(g);
     h->group = g;
     return g;
 }
@@ -500,6 +512,7 @@ enum err raft_host_open(struct raft_host *h, const struct partition_id *id,
         g->last.v = g->durable.v = g->commit.v = g->settled.v = g->evicted.v =
             head[0];
         g->role.term.v = g->settled_term.v = head[2];
+        fake_reserve(g);
     }
     enum err restored =
         ops->restore(sm, g->settled, g->settled_term, blob, (uint32_t)head[1]);
