@@ -234,9 +234,20 @@ def replace_disk(cluster, node):
     return time.monotonic() - begun
 
 
+def warm_up(cluster):
+    """The WAL of a new broker starts small. A follower drops a large batch while its WAL grows,
+    and gets it again after a heartbeat interval, which is about as long as a whole restore."""
+    cluster.call(f"topic create warm-up -p {PARTITIONS} -r 3")
+    client = producer(cluster)
+    for number in range(32 * MIB // RECORD_BYTES):
+        client.produce("warm-up", value_of(number), partition=number % PARTITIONS)
+    assert client.flush(PATIENCE) == 0
+
+
 def restore(build, port, store, snapshots):
-    """Returns the seconds in which an empty cluster attaches the newest snapshot."""
+    """Returns the seconds in which a new cluster attaches the newest snapshot."""
     with Members(build, 3, port, [*store.settings, TOLERATE_STALLS], dev=False) as target:
+        warm_up(target)
         target.healthy()
         begun = time.monotonic()
         target.call(f"backup restore {snapshots} --attach {store_options(store)}")
@@ -261,7 +272,7 @@ def test_replacing_a_broker_and_restoring_take_no_longer_with_more_history(build
             cluster.call(f"backup create {tmp_path}/snapshots-{mib} --tier")
             replaced[mib] = [round(replace_disk(cluster, node), 2) for node in cluster.ports]
         # In turns, because the speed of the disk changes after it has taken gigabytes.
-        for mib in [small, large] * 3:
+        for mib in [small, large] * 9:
             seconds = restore(build, port + 40, store, tmp_path / f"snapshots-{mib}")
             restored[mib].append(round(seconds, 2))
         print(f"\nSeconds by MiB of history: replaced in {replaced}, restored in {restored}")
