@@ -95,6 +95,8 @@ class Node:
         until(condition, lambda: f"see {self.logs}/{program}.log", START_S, 1)
 
     def start(self, image):
+        # Go's garbage collector and idle threads would take much of these programs' CPU time.
+        os.environ.update(GOGC="400", GOMAXPROCS="1")
         self.prepare_namespaces()
         self.start_runtime(image)
         self.start_control_plane()
