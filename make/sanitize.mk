@@ -8,7 +8,7 @@
 SANITIZED_SEEDS ?= 10
 UNDEFINED := -fno-sanitize-recover=undefined -Wno-format-truncation \
   -Wno-null-dereference
-SANITIZED = $(MAKE) --no-print-directory $(JOBS) B=$(B)/$@ OPT="-O1 -g"
+SANITIZED = $(MAKE) --no-print-directory $(JOBS) B=$(B)/$@ OPT="-O1 -g1"
 ALL_TESTS = N=$(SANITIZED_SEEDS) all unit sim-seeds
 # Only base/env and the client library in tools/ start threads.
 THREADED_TESTS = $(basename $(notdir $(shell \
@@ -27,7 +27,8 @@ tsan: all
 # The sanitized parts of CI share one build with ASan and UBSan. It is
 # unoptimized, because compiling takes longer than these tests, and made by
 # clang, which has libFuzzer. Its pointer-overflow check is off because, unlike
-# that of `make asan`, it rejects NULL + 0 for an empty array.
+# that of `make asan`, it rejects NULL + 0 for an empty array. It counts coverage
+# for `make sanitized-fuzz`, but does not trace comparisons, which is slow.
 SANITIZED_B := $(B)/sanitized
 SANITIZED_UNITS := $(addprefix $(SANITIZED_B)/unit/test_, \
   acl admission backup base batch checkpoint config confluent connection \
@@ -36,7 +37,7 @@ SANITIZED_UNITS := $(addprefix $(SANITIZED_B)/unit/test_, \
   roll_markers scram share_group tls transactions wal_receipt wire \
   avro json_schema protobuf store_model)
 .PHONY: sanitized-build sanitized-unit sanitized-corpus sanitized-sim sanitized-brief \
-  sanitized-links
+  sanitized-links sanitized-fuzz
 # Parts that run at the same time take turns.
 sanitized-build: deps
 	@./make/deps.sh $(FUZZ_PACKAGES)
@@ -44,12 +45,15 @@ sanitized-build: deps
 	+@flock $(SANITIZED_B) $(MAKE) --no-print-directory $(JOBS) B=$(SANITIZED_B) \
 	  CC=clang CONSOLE=0 OPT="-O0 -gline-tables-only" \
 	  SAN="-fsanitize=address,undefined -fno-sanitize-recover=undefined \
+	  -fsanitize-coverage=inline-8bit-counters,pc-table \
 	  -fno-sanitize=pointer-overflow -D__SANITIZE_ADDRESS__" \
 	  all fuzz-build $(SANITIZED_B)/sim_main $(SANITIZED_UNITS)
 sanitized-unit: sanitized-build
 	@./tests/unit/run.sh $(SANITIZED_UNITS)
 sanitized-corpus: sanitized-build
-	@./tests/fuzz/fuzz.sh replay $(SANITIZED_B) 0 $(FUZZ_TARGETS)
+	@./tests/fuzz/fuzz.sh corpus $(SANITIZED_B) 0 $(FUZZ_TARGETS)
+sanitized-fuzz: sanitized-build
+	@FUZZ_SEED=$(FUZZ_SEED) ./tests/fuzz/fuzz.sh run $(SANITIZED_B) $(TIME) $(TARGET)
 sanitized-sim: sanitized-brief sanitized-links
 sanitized-brief: sanitized-build
 	@tests/sim/seeds.py $(SANITIZED_B)/sim_main 1 1 brief no-regressions

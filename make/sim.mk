@@ -88,7 +88,7 @@ HASH_SEEDS ?= 2 3 8
 sim-hashes: $(B)/sim_main
 	@./make/deps.sh clang
 	@$(MAKE) --no-print-directory CC=$(CLANG) B=$(B)/clang $(B)/clang/sim_main
-	@$(MAKE) --no-print-directory B=$(B)/asan OPT="-O1 -g" \
+	@$(MAKE) --no-print-directory B=$(B)/asan OPT="-O1 -g1" \
 	  SAN="-fsanitize=address,undefined $(UNDEFINED)" $(B)/asan/sim_main
 	@ASAN_OPTIONS=detect_leaks=0 tests/sim/hashes.sh "$(HASH_SEEDS)" \
 	  $(B)/sim_main $(B)/clang/sim_main $(B)/asan/sim_main

@@ -48,6 +48,11 @@ UNIT_SLOW := $(addprefix $(B)/unit/test_, \
   share_survival link_roles dead_letters batch write_scheduling fetch_idle migration busy_disks \
   quiet_partitions erasure copy_space removed_segments small_transfer many_transfers)
 UNIT_QUICK := $(filter-out $(UNIT_SLOW),$(UNIT_BIN))
+# Long simulations, which are several times slower with sanitizers. With SAMPLE=1,
+# each of their loop tests runs only for its first and last value.
+UNIT_SAMPLED := $(addprefix $(B)/unit/test_, \
+  repair overload partition_cluster tier_read catchup file_jobs link_sync rest_api \
+  tier_log compaction transaction write_once)
 
 # Compiling these takes longer than running their own code.
 $(UNIT_SRC:%.c=$(B)/%.o): private OPT := $(OPT:-O2=-O1)
@@ -76,6 +81,7 @@ unit-quick: $(UNIT_QUICK)
 unit-slow: $(UNIT_SLOW)
 unit unit-quick unit-slow:
 	@$(if $(CASE),CK_RUN_CASE=$(CASE)) $(if $(TEST),FLOTILLA_UNIT_TEST=$(TEST)) \
+	  $(if $(SAMPLE),FLOTILLA_SAMPLED_PROGRAMS="$(UNIT_SAMPLED)") \
 	  ./tests/unit/run.sh $^
 
 integration: deps

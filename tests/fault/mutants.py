@@ -203,6 +203,8 @@ def command_of(check):
     # A slow machine must not count as a detection: run() limits CPU time instead.
     env = dict(os.environ, CK_FORK="yes", CK_TIMEOUT_MULTIPLIER="1000",
                CK_LOG_FILE_NAME="-")
+    if kind_of(check) in ("chaos", "real"):
+        env.pop("GLIBC_TUNABLES", None)  # real brokers keep the default allocator settings
     if name in ("raft", "members"):
         return ["build/sim_main", name, "1", n], env
     if name == "whole":

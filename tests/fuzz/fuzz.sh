@@ -1,10 +1,9 @@
 #!/usr/bin/env bash
-# usage: fuzz.sh run|corpus|replay|seeds BUILD SECONDS TARGET...
+# usage: fuzz.sh run|corpus|seeds BUILD SECONDS TARGET...
 # run: fuzzes each target for so long, from its corpus and from what earlier
 # runs found. corpus: runs through the corpus. seeds: writes samples, and keeps
 # of corpus, samples and what was found what adds coverage; files of the corpus
 # whose names begin with "crash-" stay. Ends with "N passed, M failed".
-# replay: like corpus, for a build without coverage instrumentation.
 set -u
 cd "$(dirname "$0")/../.."
 mode=$1 build=$2 seconds=$3
@@ -37,13 +36,6 @@ for name in "$@"; do
         status=$?
         runs=$(find "$corpus" -type f | wc -l)
         edges=$(sed -n 's/.* cov: \([0-9]*\) .*/\1/p' "$log" | tail -n 1)
-        ;;
-    replay)
-        log=$build/$name.corpus.log
-        "$program" "${limits[@]}" "$corpus"/* >"$log" 2>&1
-        status=$?
-        runs=$(grep -c '^Executed ' "$log") || status=1
-        edges=
         ;;
     seeds)
         log=$build/$name.seeds.log

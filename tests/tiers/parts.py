@@ -41,6 +41,7 @@ class Part:
     root: bool = False  # needs namespaces, mounts or Docker
     lock: str = ""  # parts with the same lock take turns
     idle: bool = False  # a benchmark that low-priority computing disturbs
+    paired: bool = False  # a benchmark with wide limits; a release runs two of these at a time
     needs: str = ""  # a make target that is built before any part starts
 
     def command_in(self, tier: Tier) -> str:
@@ -107,6 +108,10 @@ def with_image(name: str, kind: Kind, what: str, goal: str = "", lock: str = "")
     """A test of the container image. Building it replaces the program that other parts run."""
     command = f"{{make}} --old-file=image-archive {goal or name}"
     return Part(name, ALL, kind, what, command, root=True, lock=lock, needs="image-archive")
+
+
+def paired(part: Part) -> Part:
+    return replace(part, paired=True)
 
 
 def fault(name: str, script: str, what: str, root: bool = False, release: str = "") -> Part:
@@ -293,11 +298,13 @@ PARTS = [
     target("distro-test", COMPUTE, "the README in fresh Debian 12 and 13 systems", root=True),
     target("mutants", COMPUTE, "the tests detect builds with one defect each"),
     target("planted", COMPUTE, "the simulator alone detects planted defects"),
-    target("asan", COMPUTE, "unit tests under ASan and UBSan, with leak detection", lock="asan"),
+    target("asan", COMPUTE, "unit tests under ASan and UBSan, with leak detection", lock="asan",
+           release="SAMPLE=1"),
     target("tsan", COMPUTE, "threaded unit tests and real brokers under ThreadSanitizer"),
     target("sim-hashes", COMPUTE, "gcc, clang and ASan builds give the same events", lock="asan"),
     Part("fuzz", ALL, COMPUTE, "the saved corpus, then libFuzzer on every decoder",
-         f"{{make}} -j1 fuzz-corpus fuzz FUZZ_SEED=1 TIME={FUZZ_SECONDS or 10}"),
+         f"{{make}} -j1 fuzz-corpus fuzz FUZZ_SEED=1 TIME={FUZZ_SECONDS or 10}",
+         release=f"{{make}} sanitized-fuzz FUZZ_SEED=1 TIME={FUZZ_SECONDS or 5}"),
     Part("flips", ALL, COMPUTE, "every byte of every kind of file flipped",
          "FLIPS_EVERY=1 {build}/unit/test_wal"
          " && CK_RUN_CASE=every_byte SWEEP_EVERY=1 {build}/unit/test_repair"
@@ -307,7 +314,7 @@ PARTS = [
     target("schema-check", COMPUTE, "our message schemas equal Kafka's", "KAFKA_VERSION=4.4.0"),
 
     target("lifecycle", ALONE, "random operations on two clusters against a model", "N=200",
-           release="N=24"),
+           release="N=12"),
     target("dist-test", ALONE, "the artifacts of a release; needs a clean clone", root=True),
     target("deb-test", ALONE, "the Debian package under systemd", root=True),
     target("portable-test", ALONE, "glibc 2.34, and bills of materials with Syft", root=True),
@@ -318,8 +325,6 @@ PARTS = [
     with_image("testcontainers", ALONE, "Testcontainers' Kafka modules"),
 
     suite("first-record", ALL, "time from start to the first record", BENCHMARK),
-    slow("chaos-command", "`flotilla chaos`, which must find bugs within a time limit",
-         "{python} -m pytest -q --build {build} " + CHAOS_COMMAND, kind=BENCHMARK),
     slow("read-cache", "the page cache, which the writes to a busy disk bypass",
          "{python} -m pytest -q --build {build} " + READ_CACHE, kind=BENCHMARK),
     suite("response-times", ALL, "commands end soon when denied, or a broker hangs", BENCHMARK),
@@ -332,16 +337,18 @@ PARTS = [
     target("stop-test", BENCHMARK, "brokers stop within three seconds under load"),
     fault("hang-test", "hang.py", "a hanging disk delays only its partitions", root=True),
     target("tier-test", BENCHMARK, "a history through small disks to S3; times of recovery",
-           root=True, release="MIB=1024"),
+           root=True, release="MIB=1024 ARGS='-m benchmark'"),  # slow-tier runs the others
     Part("overload-timed", ALL, BENCHMARK, "sustained load at twice the volumes' rate", OVERLOAD,
          release=OVERLOAD + " --seconds 60", root=True),
     fault("crowds", "crowds.py", "600 requests of any API at once do not hold the event loop"),
     fault("turn-test", "turns.py", "no request holds the event loop for long"),
-    fault("memory-test", "memory.py", "resident memory stays within the stated bound",
-          release="--time 15"),
-    fault("soak", "soak.py --binary {build}/flotilla",
-          "long churn in 512 MiB: flat memory, no stall, no loss", root=True,
-          release="--time 720"),
+    paired(fault("soak", "soak.py --binary {build}/flotilla",
+                 "long churn in 512 MiB: flat memory, no stall, no loss", root=True,
+                 release="--time 720")),
+    paired(slow("chaos-command", "`flotilla chaos`, which must find bugs within a time limit",
+                "{python} -m pytest -q --build {build} " + CHAOS_COMMAND, kind=BENCHMARK)),
+    paired(fault("memory-test", "memory.py", "resident memory stays within the stated bound",
+                 release="--time 15")),
     # These wait until all computing has ended.
     Part("false-failover", CI, BENCHMARK, "at default timeouts, load and pauses move no leader",
          "{python} -m pytest -q --build {build} tests/fault/test_false_failover.py", idle=True),

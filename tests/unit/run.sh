@@ -11,6 +11,7 @@ export CK_TIMEOUT_MULTIPLIER=${CK_TIMEOUT_MULTIPLIER:-30}
 one() {
     local said code line checks bad n_bad=0 k
     local started=$SECONDS
+    [[ " ${FLOTILLA_SAMPLED_PROGRAMS:-} " != *" $1 "* ]] || export FLOTILLA_UNIT_SAMPLE=1
     said=$("$1" 2>&1)
     code=$?
     line=$(printf '%s\n' "$said" | grep -E '^[0-9]+%: Checks: ' | tail -n 1)

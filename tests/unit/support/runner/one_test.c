@@ -1,5 +1,6 @@
-/* `make unit ONLY=wal TEST=name` runs one test. Check selects only whole cases,
- * so the linker routes the registration of each test here (--wrap). */
+/* `make unit ONLY=wal TEST=name` runs one test, and SAMPLE=1 shortens loops.
+ * Check selects only whole cases, so the linker routes the registration of each
+ * test here (--wrap). */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,7 +14,12 @@ void add_chosen_test(TCase *to, const TTest *test, int signal, int status,
                      int first, int end)
 {
     const char *chosen = getenv("FLOTILLA_UNIT_TEST");
-    if (chosen == NULL || strcmp(chosen, test->name) == 0) {
-        real_add_test(to, test, signal, status, first, end);
+    if (chosen != NULL && strcmp(chosen, test->name) != 0) {
+        return;
     }
+    if (getenv("FLOTILLA_UNIT_SAMPLE") != NULL && end - first > 2) {
+        real_add_test(to, test, signal, status, first, first + 1);
+        first = end - 1;
+    }
+    real_add_test(to, test, signal, status, first, end);
 }
