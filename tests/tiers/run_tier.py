@@ -32,7 +32,7 @@ RELEASE_LANES = {Kind.COMPUTE: 2, Kind.CLUSTER: min(CORES + 3, 8), Kind.BENCHMAR
 FIRST_PORT = int(os.environ.get("FLOTILLA_TEST_PORT", 10000))
 PORTS_PER_LANE = 1500
 # These limits only end a part that hangs.
-HANG_SECONDS = {Tier.CHECK: 900, Tier.TEST: 2700, Tier.CI: 2700}
+HANG_SECONDS = {Tier.CHECK: 900, Tier.TEST: 2700, Tier.CI: 3600}
 HANG_SECONDS |= dict.fromkeys(WHOLE_TIERS, 4 * 3600)
 STOP_SECONDS = 10
 EXCLUSIVE = (Kind.ALONE, Kind.BENCHMARK)
@@ -106,6 +106,8 @@ def environment(part: Part, port: str) -> dict[str, str]:
     env.pop("PYTHONDONTWRITEBYTECODE", None)
     if part.kind is Kind.COMPUTE:
         env.setdefault("GLIBC_TUNABLES", FAST_MALLOC)
+        # Check's timeouts count real time, and at a low priority a test may get 3% of a core.
+        env.setdefault("CK_TIMEOUT_MULTIPLIER", "300")
     return env
 
 
