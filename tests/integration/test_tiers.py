@@ -113,13 +113,6 @@ def test_only_computing_runs_beside_a_benchmark_of_a_release():
     assert not run_tier.can_start(*select(Tier.ALL, ["rehearsal-timed"]), [asan], Tier.RELEASE)
 
 
-def test_a_release_runs_two_paired_benchmarks_at_a_time():
-    soak, chaos, memory = select(Tier.ALL, ["soak", "slow-chaos-command", "memory-test"])
-    assert run_tier.can_start(chaos, [soak], Tier.RELEASE)
-    assert not run_tier.can_start(memory, [soak, chaos], Tier.RELEASE)
-    assert not run_tier.can_start(chaos, [soak], Tier.ALL)
-
-
 def test_only_computing_runs_beside_a_part_with_fixed_ports():
     image, deb, asan, tsan, security, soak = select(
         Tier.ALL, ["image-test", "deb-test", "asan", "tsan", "security", "soak"]

@@ -41,7 +41,6 @@ class Part:
     root: bool = False  # needs namespaces, mounts or Docker
     lock: str = ""  # parts with the same lock take turns
     idle: bool = False  # a benchmark that low-priority computing disturbs
-    paired: bool = False  # a benchmark with wide limits; a release runs two of these at a time
     needs: str = ""  # a make target that is built before any part starts
 
     def command_in(self, tier: Tier) -> str:
@@ -108,10 +107,6 @@ def with_image(name: str, kind: Kind, what: str, goal: str = "", lock: str = "")
     """A test of the container image. Building it replaces the program that other parts run."""
     command = f"{{make}} --old-file=image-archive {goal or name}"
     return Part(name, ALL, kind, what, command, root=True, lock=lock, needs="image-archive")
-
-
-def paired(part: Part) -> Part:
-    return replace(part, paired=True)
 
 
 def fault(name: str, script: str, what: str, root: bool = False, release: str = "") -> Part:
@@ -342,13 +337,12 @@ PARTS = [
          release=OVERLOAD + " --seconds 60", root=True),
     fault("crowds", "crowds.py", "600 requests of any API at once do not hold the event loop"),
     fault("turn-test", "turns.py", "no request holds the event loop for long"),
-    paired(fault("soak", "soak.py --binary {build}/flotilla",
-                 "long churn in 512 MiB: flat memory, no stall, no loss", root=True,
-                 release="--time 720")),
-    paired(slow("chaos-command", "`flotilla chaos`, which must find bugs within a time limit",
-                "{python} -m pytest -q --build {build} " + CHAOS_COMMAND, kind=BENCHMARK)),
-    paired(fault("memory-test", "memory.py", "resident memory stays within the stated bound",
-                 release="--time 15")),
+    fault("memory-test", "memory.py", "resident memory stays within the stated bound",
+          release="--time 15"),
+    fault("soak", "soak.py --binary {build}/flotilla",
+          "long churn in 512 MiB: flat memory, no stall, no loss", root=True, release="--time 720"),
+    slow("chaos-command", "`flotilla chaos`, which must find bugs within a time limit",
+         "{python} -m pytest -q --build {build} " + CHAOS_COMMAND, kind=BENCHMARK),
     # These wait until all computing has ended.
     Part("false-failover", CI, BENCHMARK, "at default timeouts, load and pauses move no leader",
          "{python} -m pytest -q --build {build} tests/fault/test_false_failover.py", idle=True),

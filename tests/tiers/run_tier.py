@@ -28,7 +28,7 @@ CORES = len(os.sched_getaffinity(0))
 # How many parts of a kind run at a time. The parts that a release adds wait more than those of
 # CI, or compute on one core.
 LANES = {Kind.COMPUTE: 1, Kind.CLUSTER: min(CORES + 1, 8)}
-RELEASE_LANES = {Kind.COMPUTE: 2, Kind.CLUSTER: min(CORES + 3, 8), Kind.BENCHMARK: 2}
+RELEASE_LANES = {Kind.COMPUTE: 2, Kind.CLUSTER: min(CORES + 3, 8)}
 FIRST_PORT = int(os.environ.get("FLOTILLA_TEST_PORT", 10000))
 PORTS_PER_LANE = 1500
 # These limits only end a part that hangs.
@@ -168,8 +168,6 @@ def lanes_of(tier: Tier) -> dict[Kind, int]:
 def can_overlap(a: Part, b: Part, tier: Tier) -> bool:
     if a.lock and a.lock == b.lock:
         return False
-    if a.paired and b.paired:
-        return tier is Tier.RELEASE
     kinds = {a.kind, b.kind}
     if kinds == {Kind.BENCHMARK, Kind.COMPUTE}:
         # Benchmarks leave the cores idle for much of an hour. Their limits stay the same.
