@@ -29,6 +29,7 @@ MEMBERS = 3
 TOPIC = "kill-test"
 GROUP = "kill-test-readers"
 VALUE_BYTES = 200
+BURST_RECORDS = 100
 GAP_KILL_S = 1.5     # between two acks on one partition, around one kill -9
 GAP_ROLLING_S = 0.5  # the same around a SIGTERM
 DEAD_S = 3.0
@@ -72,7 +73,9 @@ class Producer(threading.Thread):
         begun = now()
         pad = "x" * VALUE_BYTES
         while self.going:
-            while self.sent < (now() - begun) * self.rate and self.going:
+            # Only poll() reports acknowledgements, so call it even when behind the rate.
+            due = min((now() - begun) * self.rate, self.sent + BURST_RECORDS)
+            while self.sent < due and self.going:
                 value = ("%d:%d:%s" % (self.number, self.sent,
                                        pad))[:VALUE_BYTES]
                 try:
@@ -120,6 +123,12 @@ class Member(threading.Thread):
                 if m.error() is None:
                     self.reads.append((now(), m.partition(), m.offset(),
                                        m.value()))
+                    continue
+                self.errors.append(m.error().str())
+                # librdkafka does not ask for the committed offsets again after
+                # this error (docs/compatibility.md).
+                if m.error().code() == ck.KafkaError.NOT_COORDINATOR:
+                    self.client.assign(self.client.assignment())
             if now() - committed > 0.5 and not self.committing:
                 committed = now()
                 try:
@@ -450,7 +459,8 @@ class KillTest:
         behind = {p: (self.watcher.highest.get(p), high)
                   for p, high in highs.items()
                   if self.watcher.highest.get(p, 0) < high}
-        expect(not behind, "not committed to the end: %r" % behind)
+        expect(not behind, "not committed to the end: %r; errors: %r" % (
+            behind, [m.errors[-3:] for m in self.members]))
         return "%d answers" % self.watcher.answers
 
     def read_in_time(self):
