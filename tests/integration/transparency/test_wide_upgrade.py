@@ -5,6 +5,7 @@ a consumer of every client library reads. All of them have their access through 
 import contextlib
 import itertools
 import threading
+import time
 from collections import defaultdict
 from concurrent.futures import ThreadPoolExecutor
 
@@ -19,6 +20,8 @@ pytestmark = pytest.mark.slow
 
 PARTITIONS = 3000
 RECORDS_PER_SECOND = 400
+# kafka-go commits each record, and manages only a few per second on a busy machine.
+LIVE_RECORDS_PER_SECOND = 2
 SETTINGS = [
     *COMMON_SETTINGS,
     TOLERATE_STALLS,
@@ -74,9 +77,12 @@ class Writer:
 
     def send_until(self, stop):
         partitions = itertools.cycle(range(PARTITIONS))
+        due = time.monotonic()
         while not stop.wait(20 / RECORDS_PER_SECOND):
-            self.send("live", [0])
-            self.send("wide", itertools.islice(partitions, 19))
+            if time.monotonic() >= due:
+                self.send("live", [0])
+                due = time.monotonic() + 1 / LIVE_RECORDS_PER_SECOND
+            self.send("wide", itertools.islice(partitions, 20))
         self.write("live", [0])
 
 
@@ -99,7 +105,8 @@ def store_markers(cluster, writer):
 
 
 def check_reads(running, expected):
-    """Waits until the consumer has these records. A rebalance may repeat some."""
+    """Waits until the consumer has these records, for as long as it gets more of them.
+    A rebalance may repeat some."""
 
     def are_explained(records):
         exits = running.starts - 1
@@ -114,7 +121,12 @@ def check_reads(running, expected):
                 running.start()
             return wanted - set(running.printed().get(topic, ()))
 
-        comes_to(missing, are_explained, PATIENCE, pause=0.5)
+        progressed, fewest = time.monotonic(), len(wanted)
+        while not are_explained(left := missing()):
+            if len(left) < fewest:
+                progressed, fewest = time.monotonic(), len(left)
+            assert time.monotonic() < progressed + PATIENCE, (running.client, sorted(left)[:10])
+            time.sleep(0.5)
 
 
 def check_only_produced(running, expected):
