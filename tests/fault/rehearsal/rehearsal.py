@@ -195,7 +195,8 @@ class Disks:
         before = {}
         while not self.over.wait(1):
             for node, folder in list(self.machines.folders.items()):
-                now, total = time.time(), sum(volumes.transferred(folder))
+                # Replacing a disk removes the folder itself for a moment.
+                now, total = time.time(), sum(volumes.transferred(folder.parent))
                 then, earlier = before.get(node, (0, total))
                 self.samples[node].append((now, (total - earlier) / (now - then)))
                 before[node] = now, total
