@@ -6,6 +6,7 @@ import signal
 import pytest
 import run as conformance
 import run_tier
+from cpu_load import CpuLoad
 from parts import PARTS, SKIPPED, Kind, Part, Tier, parts_of, select
 from release import RELEASES
 
@@ -111,6 +112,36 @@ def test_only_computing_runs_beside_a_benchmark_of_a_release():
     assert not run_tier.can_start(soak, [asan], Tier.CI)
     assert not any(run_tier.can_start(other, [soak], Tier.RELEASE) for other in others)
     assert not run_tier.can_start(*select(Tier.ALL, ["rehearsal-timed"]), [asan], Tier.RELEASE)
+
+
+def test_a_release_uses_more_lanes_than_ci_only_while_cpu_time_is_left():
+    security, helm, asan, tsan = select(Tier.ALL, ["security", "helm-changes", "asan", "tsan"])
+    running = [security] * run_tier.LANES[Kind.CLUSTER]
+    assert run_tier.can_start(security, running[1:], Tier.RELEASE, saturated=True)
+    assert not run_tier.can_start(security, running, Tier.RELEASE, saturated=True)
+    assert run_tier.can_start(asan, [tsan, *running], Tier.RELEASE, saturated=True)
+    has_more_lanes = run_tier.RELEASE_LANES[Kind.CLUSTER] > len(running)
+    assert run_tier.can_start(security, running, Tier.RELEASE) == has_more_lanes
+    assert run_tier.can_start(helm, running, Tier.RELEASE, saturated=True) == has_more_lanes
+
+
+def test_idle_and_low_priority_time_count_as_spare(tmp_path):
+    def write(user, nice, idle):
+        stat.write_text(f"cpu  {user} {nice} 0 {idle} 0 0 0 0 0 0\ncpu0 1 2 3\n")
+
+    stat = tmp_path / "stat"
+    write(0, 0, 5000)
+    load = CpuLoad(0, stat)
+    write(850, 75, 5075)
+    assert load.is_saturated(9)
+    assert not load.is_saturated(10)
+    write(1800, 125, 5075)
+    assert not load.is_saturated(19)
+    assert load.is_saturated(20)
+    write(1800, 125, 6075)
+    assert not load.is_saturated(30)
+    load.reset(31)
+    assert load.is_saturated(32)
 
 
 def test_only_computing_runs_beside_a_part_with_fixed_ports():

@@ -20,13 +20,14 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
+from cpu_load import CpuLoad
 from parts import PARTS, SKIPPED, WHOLE_TIERS, Kind, Part, Tier, parts_of, select
 from progress import Attempt, Progress, duration
 
 ROOT = Path(__file__).resolve().parents[2]
 CORES = len(os.sched_getaffinity(0))
 # How many parts of a kind run at a time. The parts that a release adds wait more than those of
-# CI, or compute on one core.
+# CI, or compute on one core. Its extra cluster lanes are used only while CPU time is left.
 LANES = {Kind.COMPUTE: 1, Kind.CLUSTER: min(CORES + 1, 8)}
 RELEASE_LANES = {Kind.COMPUTE: 2, Kind.CLUSTER: min(CORES + 3, 8)}
 FIRST_PORT = int(os.environ.get("FLOTILLA_TEST_PORT", 10000))
@@ -175,8 +176,12 @@ def can_overlap(a: Part, b: Part, tier: Tier) -> bool:
     return kinds.isdisjoint(EXCLUSIVE) or kinds == {Kind.ALONE, Kind.COMPUTE}
 
 
-def can_start(part: Part, running: list[Part], tier: Tier = Tier.ALL) -> bool:
-    if sum(other.kind is part.kind for other in running) >= lanes_of(tier).get(part.kind, 1):
+def can_start(
+    part: Part, running: list[Part], tier: Tier = Tier.ALL, saturated: bool = False
+) -> bool:
+    # Parts that take turns form the longest chain, so they do not wait for CPU time.
+    lanes = LANES if saturated and part.kind is Kind.CLUSTER and not part.lock else lanes_of(tier)
+    if sum(other.kind is part.kind for other in running) >= lanes.get(part.kind, 1):
         return False
     return all(can_overlap(part, other, tier) for other in running)
 
@@ -266,13 +271,16 @@ class Run:
     def run(self, parts: list[Part]) -> None:
         self.logs.mkdir(parents=True, exist_ok=True)
         self.prepare(parts)
-        waiting = list(parts)
+        waiting, load = list(parts), CpuLoad(time.monotonic())
         try:
             while waiting or self.jobs:
                 for part in list(waiting):
-                    if can_start(part, [job.part for job in self.jobs], self.tier):
+                    running = [job.part for job in self.jobs]
+                    if can_start(part, running, self.tier, load.is_saturated(time.monotonic())):
                         waiting.remove(part)
                         self.start(part)
+                        if part.kind is Kind.CLUSTER:
+                            load.reset(time.monotonic())
                     elif part.kind in EXCLUSIVE:
                         break  # otherwise it would wait for all later parts
                 time.sleep(0.1)
