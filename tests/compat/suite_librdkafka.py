@@ -83,6 +83,7 @@ class Librdkafka:
                          *(["librdkafka-chaos"] if chaos else []))
         self.env = {}  # more for the runner
         self.late = []  # lines of the plan to be run once more, each with its cases
+        self.retried = 0  # how often the running lines have been repeated
         self.outputs = tempfile.mkdtemp(prefix="flotilla-librdkafka-")
 
     def all(self):
@@ -184,9 +185,12 @@ class Librdkafka:
         with ThreadPoolExecutor(self.jobs) as pool:
             list(pool.map(self.run_line, sorted(
                 plan, key=lambda p: -p.seconds)))
-        late, self.late = self.late, []
-        for p, cases in sorted(late, key=lambda one: (one[0].number, one[0].only or "")):
-            self.run_line(p, cases)
+        while self.late:
+            late, self.late = self.late, []
+            self.retried += 1
+            for p, cases in sorted(late, key=lambda one: (one[0].number, one[0].only or "")):
+                self.run_line(p, cases)
+        self.retried = 0
 
     def run_line(self, p, second=()):
         """In a second run, only the cases in `second` count. The others may be
@@ -198,7 +202,7 @@ class Librdkafka:
             return
         seconds = p.seconds * (3 if self.chaos else 1)
         tag = "%s-%s-%s%s" % (p.number, p.how, (p.only or "").strip(":"),
-                              "-again" if second else "")
+                              "-again" * self.retried)
         told = os.path.join(self.outputs, tag + ".json")
         out = os.path.join(self.outputs, tag + ".txt")
         args = ["./test-runner", "-p1", "-L"]
@@ -243,15 +247,14 @@ class Librdkafka:
                 for t in self.cases(p)]
 
     def tell(self, p, told, out, note, took, second):
-        results = self.outcomes(p, told, out, note)
-        late = [] if second else [r for r in results if self.kept.again(*r)]
+        results = [r for r in self.outcomes(p, told, out, note) if not second or r[0] in second]
+        late = [r for r in results if self.kept.again(*r, self.retried)]
         for case, outcome, text in late:
             self.report.second_try(self.suite, case, text)
         if late:
             self.late.append((p, [case for case, _, _ in late]))
         for result in results:
-            counts = result[0] in second if second else result not in late
-            if counts:
+            if result not in late:
                 self.report.outcome(self.suite, self.kept, *result, took)
 
     def result(self, p, test, states, out, note):

@@ -14,12 +14,15 @@ TEXT, `_` for a blank, in what the suite says of the failure.
 which the suite sets itself was missed, or of a race in the client, and so of
 the machine as much as of us.
 The case runs once more, alone, and must pass then; the report lists it. Any
-other failure counts at once. `#` begins a comment."""
+other failure counts at once. `again-often:TEXT` allows five more runs, for a race
+that is common on a busy machine; only librdkafka's suite makes more than one.
+`#` begins a comment."""
 import fnmatch
 import os
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-VERDICTS = ("fails", "skips", "may-fail", "again")
+RETRIES = {"again": 1, "again-often": 5}
+VERDICTS = ("fails", "skips", "may-fail", *RETRIES)
 
 
 def says(verdict, note):
@@ -65,12 +68,13 @@ class Kept:
             return entry[1], entry[2]
         return None, ""
 
-    def again(self, case, outcome, note):
+    def again(self, case, outcome, note, retried=0):
         """Whether a case that no line excuses is to be run once more."""
         return judge(self, case, outcome, note)[0] == "failed" and \
             outcome == "fail" and any(
                 fnmatch.fnmatchcase(case, e[0]) and says(e[1], note)
-                for e in self.entries if e[1].startswith("again"))
+                for e in self.entries
+                if retried < RETRIES.get(e[1].partition(":")[0], 0))
 
     def unmet(self):
         """Lines that named no case: they should go."""

@@ -117,7 +117,8 @@ def kept_lists(report):
         with open(os.path.join(folder, "a.txt"), "w") as f:
             f.write("# comment\nx fails no reason\ny fails:two_words two\n"
                     "z* skips not here\nnever fails gone\n"
-                    "* again:too_late a limit of its own\n")
+                    "* again:too_late a limit of its own\n"
+                    "* again-often:raced a race in the client\n")
         with open(os.path.join(folder, "b.txt"), "w") as f:
             f.write("* may-fail:lost connections\n")
         one, both = Kept("a", folder=folder), Kept("a", "b", folder=folder)
@@ -143,6 +144,10 @@ def kept_lists(report):
         report.check("%s %s %r: %s" % (case, outcome, note, word),
                      lambda: expect(judge(kept, case, outcome, note)[0] ==
                                     word, judge(kept, case, outcome, note)))
+    for note, retries in ("too late", 1), ("raced", 5):
+        allowed = [one.again("w", "fail", note, retried) for retried in (retries - 1, retries)]
+        report.check(f"{note!r} is repeated {retries} times", expect, allowed == [True, False],
+                     repr(allowed))
     for case, outcome, note, again in (
             ("w", "fail", "1 s too late", True),
             ("w", "fail", "wrong", False),
