@@ -1,5 +1,6 @@
 #include "net/api/redirect.h"
 
+#include "broker/limits.h"
 #include "broker/peers/fitness_monitor.h"
 #include "broker/peers/peer_status.h"
 #include "metadata/controller/dedicated_controllers.h"
@@ -9,6 +10,8 @@
 #define BOOTSTRAP_MS 1000
 /* Long enough to restart a broker, or its machine. */
 #define RESTART_MS 600000
+/* Kafka lists a silent broker for this long (broker.session.timeout.ms). */
+#define PAUSE_MS 9000
 
 node_id api_shown_controller(const struct request *rq)
 {
@@ -75,15 +78,30 @@ bool api_omits_broker(const struct request *rq, node_id node)
     return api_is_command_line(rq) && api_avoids_broker(rq, node);
 }
 
+static bool went_down_within(const struct broker_shard *s, node_id node,
+                             uint64_t ms)
+{
+    return node == s->failover.node && s->failover.until_ms != 0 &&
+           env_now_ms(s->env) + LIMIT_FAILOVER_MS < s->failover.until_ms + ms;
+}
+
+static bool is_librdkafka(const struct request *rq)
+{
+    return rq->client->librdkafka && !api_is_command_line(rq);
+}
+
 /* When one response removes a broker and names the new leaders of its
  * partitions, librdkafka forgets these until it asks again, a second later. */
 bool api_awaits_broker(const struct request *rq, node_id node)
 {
-    const struct broker_shard *s = rq->shard;
-    uint64_t longer_ms =
-        rq->client->librdkafka && !api_is_command_line(rq) ? RESTART_MS : 0;
-    return node == s->failover.node && s->failover.until_ms != 0 &&
-           env_now_ms(s->env) < s->failover.until_ms + longer_ms;
+    uint64_t longer_ms = is_librdkafka(rq) ? RESTART_MS : 0;
+    return went_down_within(rq->shard, node, LIMIT_FAILOVER_MS + longer_ms);
+}
+
+bool api_awaits_paused_broker(const struct request *rq, node_id node)
+{
+    return is_librdkafka(rq) && went_down_within(rq->shard, node, PAUSE_MS) &&
+           !transport_peer_is_absent(rq->shard->transport, node);
 }
 
 bool api_reaches_demoted(const struct broker_shard *s, node_id node)

@@ -27,6 +27,11 @@ bool api_omits_broker(const struct request *rq, node_id node);
 /* Whether such a response still lists the broker that went down last. For the
  * same reason, librdkafka is shown it for as long as a restart may take. */
 bool api_awaits_broker(const struct request *rq, node_id node);
+/* Whether a response without topics still lists that broker. librdkafka gets
+ * one on each new connection, and then drops its requests to an omitted broker.
+ * If that broker was only paused, a consumer can lose the request on which its
+ * JoinGroup waits, and repeats it only after five minutes. */
+bool api_awaits_paused_broker(const struct request *rq, node_id node);
 /* Whether a demoted broker is running, even if its session has expired. */
 bool api_reaches_demoted(const struct broker_shard *s, node_id node);
 /* Call before a Metadata response for named topics. If clients should avoid

@@ -186,6 +186,12 @@ bool transport_peer_is_connected(const struct transport *transport,
     return peer != NULL && peer->links[LANE_MAIN].state == LINK_UP;
 }
 
+bool transport_peer_is_absent(const struct transport *transport, node_id node)
+{
+    const struct peer *peer = peer_find(transport, node);
+    return peer != NULL && peer->absent;
+}
+
 unsigned transport_peer_level(const struct transport *transport, node_id node)
 {
     if (node == transport->options.node)

@@ -129,6 +129,9 @@ void transport_forget_peer(struct transport *transport, node_id node);
 /* Calls can be sent to it, though it may not be up yet. */
 bool transport_peer_is_connected(const struct transport *transport,
                                  node_id node);
+/* Whether the last connection to the peer was refused, as when it has stopped.
+ * A paused or unreachable peer refuses none. */
+bool transport_peer_is_absent(const struct transport *transport, node_id node);
 /* The random id of this run of the broker, after transport_set_shards. */
 uint64_t transport_incarnation(const struct transport *transport);
 /* Adds to options.progress. `transport` may be NULL. */

@@ -81,8 +81,12 @@ static bool is_listed(const struct request *rq, node_id node)
     if (rq->client->view == VIEW_GATEWAY || names_leader(call, node)) {
         return true;
     }
-    if (call->all || call->n_asked == 0) {
+    if (call->all) {
         return shard_broker_is_up(s, node);
+    }
+    if (call->n_asked == 0) {
+        return shard_broker_is_up(s, node) ||
+               api_awaits_paused_broker(rq, node);
     }
     if (api_omits_broker(rq, node)) {
         return false;

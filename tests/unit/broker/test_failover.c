@@ -221,16 +221,49 @@ TEST(test_failover__a_new_broker_counts_as_reached_at_once, 1, 13)
     arena_free(&arena);
 }
 
+static void identify(struct unit_client *c, const char *software)
+{
+    struct api_versions_request q = {
+        .client_software_name = wire_str_of(software),
+        .client_software_version = WIRE_STR("2.16.0")};
+    struct api_versions_response a;
+    unit_client_call(c, API_API_VERSIONS, 3, &q, &a);
+}
+
+/* Otherwise a consumer that is starting may not join its group. */
+TEST(test_failover__librdkafka_keeps_a_paused_broker_as_long_as_with_kafka)
+{
+    begin(1);
+    identify(&clients[0], "librdkafka");
+    uint64_t paused = sim_now_ns(sim);
+    sim_node_pause(units[DEAD - 1].node, paused + 60 * SIM_S);
+    while (sim_now_ns(sim) < paused + 9 * SIM_S) {
+        ck_assert(send_request(&clients[0], NONE).listed);
+        sim_run_for(sim, MOMENT);
+    }
+    ck_assert(!send_request(&clients[0], ALL).listed);
+    ck_assert(!send_request(&clients[1], NONE).listed);
+    sim_run_for(sim, SIM_S);
+    ck_assert(!send_request(&clients[0], NONE).listed);
+    end();
+}
+
+/* An admin client would wait for it when it lists groups. */
+TEST(test_failover__librdkafka_without_topics_loses_a_stopped_broker_at_once)
+{
+    begin(1);
+    identify(&clients[0], "librdkafka");
+    sim_node_crash(units[DEAD - 1].node, SIM_KILL);
+    sim_run_for(sim, LISTED_FOR / 2);
+    ck_assert(!send_request(&clients[0], NONE).listed);
+    end();
+}
+
 /* librdkafka can block forever if Metadata omits a group's coordinator. */
 TEST(test_failover__librdkafka_keeps_a_broker_that_may_restart, 0, 2)
 {
-    struct api_versions_request q = {
-        .client_software_name =
-            wire_str_of(_i == 0 ? "librdkafka" : "confluent-kafka-go"),
-        .client_software_version = WIRE_STR("2.16.0")};
-    struct api_versions_response a;
     begin(1);
-    unit_client_call(&clients[0], API_API_VERSIONS, 3, &q, &a);
+    identify(&clients[0], _i == 0 ? "librdkafka" : "confluent-kafka-go");
     sim_node_crash(units[DEAD - 1].node, SIM_KILL);
     sim_run_for(sim, 10 * LISTED_FOR);
     struct told named = send_request(&clients[0], NAMED);
