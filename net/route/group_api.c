@@ -3,15 +3,37 @@
 #include "base/assert.h"
 #include "coordinator/limits.h"
 #include "net/limits.h"
+#include "net/wire/connection.h"
 
 /* Reserved for the first attempt of a read: a group of some 100 members. */
 #define FIRST_RESERVATION ((size_t)32 << 10)
+/* The default session timeout. A client that has sent no heartbeat for this
+ * long is no member, and only NOT_COORDINATOR would send it elsewhere. */
+#define MEMBER_MS 45000
 
 enum kafka_error group_api_no_coordinator(const struct request *rq)
 {
     return rq->client->routed || rq->client->forwarded
                ? KAFKA_COORDINATOR_NOT_AVAILABLE
                : KAFKA_NOT_COORDINATOR;
+}
+
+void group_api_note_member(struct request *rq)
+{
+    const struct request_client *c = rq->client;
+    if (c->librdkafka && !c->routed && !c->forwarded) {
+        connection_client(rq)->member_until_ms =
+            env_now_ms(rq->shard->env) + MEMBER_MS;
+    }
+}
+
+enum kafka_error group_api_offset_fetch_error(const struct request *rq,
+                                              enum kafka_error error)
+{
+    bool is_member = env_now_ms(rq->shard->env) < rq->client->member_until_ms;
+    return is_member && error == KAFKA_NOT_COORDINATOR
+               ? KAFKA_COORDINATOR_LOAD_IN_PROGRESS
+               : error;
 }
 
 enum kafka_error group_api_locate(struct request *rq, enum access op,

@@ -85,7 +85,7 @@ void connections_close(struct connections *c, uint32_t ms,
                        void (*closed)(void *arg), void *arg);
 void connections_free(struct connections *c);
 
-/* The client of a request, for the router and ApiVersions to change. */
+/* The client of a request, for the router and the handlers to change. */
 struct request_client *connection_client(struct request *rq);
 /* Replaces the client's groups with a copy of `groups`. */
 struct connection;

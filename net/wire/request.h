@@ -49,6 +49,7 @@ struct request_client {
     bool librdkafka; /* by the software name in its ApiVersions request */
     node_id entry;   /* the broker of that router */
     struct route_client *route; /* the router's state, or NULL */
+    uint64_t member_until_ms;   /* see group_api_note_member */
     /* "NAME VERSION" from its ApiVersions request, truncated; or empty. */
     char library[CLIENT_LIBRARY_MAX + 1];
     /* The share session's version when its topics were last counted, and the

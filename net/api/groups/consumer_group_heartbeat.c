@@ -167,6 +167,7 @@ void api_consumer_group_heartbeat(struct request *rq)
         return;
     }
     const struct consumer_group_heartbeat_request *in = &call->in;
+    group_api_note_member(rq);
     consumer_group_heartbeat_response_init(&call->out);
     call->beat = (struct coordinator_consumer_heartbeat){
         .api_version = rq->api_version,

@@ -33,6 +33,7 @@ void api_heartbeat(struct request *rq)
     if (!request_decode(rq, &heartbeat_request_message, &call->in)) {
         return;
     }
+    group_api_note_member(rq);
     call->step.start = beat;
     call->step.back = respond;
     group_api_run(rq, &call->step, ACCESS_READ, call->in.group_id, &call->index,

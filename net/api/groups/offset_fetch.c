@@ -173,6 +173,10 @@ static void answer_unknown_ids(struct request *rq, const struct fetch_group *g,
 static void respond(struct fetch_call *call)
 {
     struct request *rq = call->rq;
+    for (int i = 0; i < call->n_groups; i++) {
+        struct coordinator_fetch *fetch = &call->groups[i].fetch;
+        fetch->error = group_api_offset_fetch_error(rq, fetch->error);
+    }
     if (rq->api_version < 8) {
         respond_old(call);
         return;

@@ -42,6 +42,7 @@ void api_sync_group(struct request *rq)
         return;
     }
     const struct sync_group_request *in = &call->in;
+    group_api_note_member(rq);
     sync_group_response_init(&call->out);
     struct coordinator_assignment *assignments =
         api_alloc(rq, (size_t)in->n_assignments, sizeof *assignments);

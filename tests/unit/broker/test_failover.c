@@ -7,7 +7,11 @@
 #include "broker/shard/shard.h"
 #include "schema/api_versions.h"
 #include "schema/apis.h"
+#include "schema/consumer_group_heartbeat.h"
+#include "schema/heartbeat.h"
 #include "schema/metadata.h"
+#include "schema/offset_fetch.h"
+#include "schema/sync_group.h"
 #include "tests/unit/support/runner/test.h"
 #include "tests/unit/support/unit_broker.h"
 #include "tests/unit/support/unit_client.h"
@@ -271,5 +275,54 @@ TEST(test_failover__librdkafka_keeps_a_broker_that_may_restart, 0, 2)
     ck_assert(!send_request(&clients[0], ALL).listed);
     ck_assert(!send_request(&clients[0], NONE).listed);
     ck_assert(!send_request(&clients[1], NAMED).listed);
+    end();
+}
+
+static int16_t offset_fetch_error(struct unit_client *c)
+{
+    struct offset_fetch_request q = {.group_id = WIRE_STR("g"), .n_topics = -1};
+    struct offset_fetch_response a;
+    unit_client_call(c, API_OFFSET_FETCH, 7, &q, &a);
+    return a.error_code;
+}
+
+static void send_as_member(struct unit_client *c, int kind)
+{
+    const struct wire_str g = WIRE_STR("g"), m = WIRE_STR("m");
+    if (kind == 0) {
+        struct heartbeat_request q = {.group_id = g, .member_id = m};
+        struct heartbeat_response a;
+        unit_client_call(c, API_HEARTBEAT, 2, &q, &a);
+        ck_assert_int_eq(a.error_code, KAFKA_NOT_COORDINATOR);
+    } else if (kind == 1) {
+        struct sync_group_request q = {.group_id = g, .member_id = m};
+        struct sync_group_response a;
+        unit_client_call(c, API_SYNC_GROUP, 2, &q, &a);
+        ck_assert_int_eq(a.error_code, KAFKA_NOT_COORDINATOR);
+    } else {
+        struct consumer_group_heartbeat_request q;
+        struct consumer_group_heartbeat_response a;
+        consumer_group_heartbeat_request_init(&q);
+        q.group_id = g;
+        q.member_id = m;
+        q.member_epoch = 1;
+        unit_client_call(c, API_CONSUMER_GROUP_HEARTBEAT, 1, &q, &a);
+        ck_assert_int_eq(a.error_code, KAFKA_NOT_COORDINATOR);
+    }
+}
+
+/* No broker is a coordinator, because __consumer_offsets does not exist. */
+TEST(test_failover__a_librdkafka_member_is_told_to_repeat_offset_fetch, 0, 3)
+{
+    begin(1);
+    identify(&clients[0], "librdkafka");
+    ck_assert_int_eq(offset_fetch_error(&clients[0]), KAFKA_NOT_COORDINATOR);
+    send_as_member(&clients[0], _i);
+    send_as_member(&clients[1], _i);
+    ck_assert_int_eq(offset_fetch_error(&clients[0]),
+                     KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
+    ck_assert_int_eq(offset_fetch_error(&clients[1]), KAFKA_NOT_COORDINATOR);
+    sim_run_for(sim, 45 * SIM_S);
+    ck_assert_int_eq(offset_fetch_error(&clients[0]), KAFKA_NOT_COORDINATOR);
     end();
 }
