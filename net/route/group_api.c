@@ -10,6 +10,9 @@
 /* The default session timeout. A client that has sent no heartbeat for this
  * long is no member, and only NOT_COORDINATOR would send it elsewhere. */
 #define MEMBER_MS 45000
+/* Twice the longer default heartbeat interval. A client that repeats its
+ * OffsetFetch for this long has stopped its heartbeats, as while it closes. */
+#define RETRY_MS 10000
 
 enum kafka_error group_api_no_coordinator(const struct request *rq)
 {
@@ -27,13 +30,27 @@ void group_api_note_member(struct request *rq)
     }
 }
 
-enum kafka_error group_api_offset_fetch_error(const struct request *rq,
+static void end_membership_by(struct request *rq, uint64_t deadline_ms)
+{
+    if (deadline_ms < rq->client->member_until_ms) {
+        connection_client(rq)->member_until_ms = deadline_ms;
+    }
+}
+
+void group_api_note_leave(struct request *rq)
+{
+    end_membership_by(rq, 0);
+}
+
+enum kafka_error group_api_offset_fetch_error(struct request *rq,
                                               enum kafka_error error)
 {
-    bool is_member = env_now_ms(rq->shard->env) < rq->client->member_until_ms;
-    return is_member && error == KAFKA_NOT_COORDINATOR
-               ? KAFKA_COORDINATOR_LOAD_IN_PROGRESS
-               : error;
+    uint64_t now = env_now_ms(rq->shard->env);
+    if (error != KAFKA_NOT_COORDINATOR || now >= rq->client->member_until_ms) {
+        return error;
+    }
+    end_membership_by(rq, now + RETRY_MS);
+    return KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
 }
 
 enum kafka_error group_api_locate(struct request *rq, enum access op,

@@ -10,11 +10,13 @@
 enum kafka_error group_api_no_coordinator(const struct request *rq);
 /* Call for a request that only a group's member sends. */
 void group_api_note_member(struct request *rq);
+/* Call for a request with which a member leaves its group. */
+void group_api_note_leave(struct request *rq);
 /* The error to return from OffsetFetch in place of `error`. After
  * NOT_COORDINATOR, a librdkafka member does not ask again, and reads nothing
  * until its next rebalance. It does retry COORDINATOR_LOAD_IN_PROGRESS, and its
  * heartbeats find the new coordinator meanwhile. */
-enum kafka_error group_api_offset_fetch_error(const struct request *rq,
+enum kafka_error group_api_offset_fetch_error(struct request *rq,
                                               enum kafka_error error);
 /* The partition of __consumer_offsets that the group belongs to and the shard
  * that owns it. NONE, GROUP_AUTHORIZATION_FAILED (the client may not do `op`

@@ -167,7 +167,11 @@ void api_consumer_group_heartbeat(struct request *rq)
         return;
     }
     const struct consumer_group_heartbeat_request *in = &call->in;
-    group_api_note_member(rq);
+    if (in->member_epoch < 0) {
+        group_api_note_leave(rq);
+    } else {
+        group_api_note_member(rq);
+    }
     consumer_group_heartbeat_response_init(&call->out);
     call->beat = (struct coordinator_consumer_heartbeat){
         .api_version = rq->api_version,

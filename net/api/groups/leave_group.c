@@ -53,6 +53,7 @@ void api_leave_group(struct request *rq)
         return;
     }
     const struct leave_group_request *in = &call->in;
+    group_api_note_leave(rq);
     bool one = rq->api_version < 3;
     int n = one ? 1 : in->n_members;
     struct coordinator_leaving *members =

@@ -9,6 +9,7 @@
 #include "schema/apis.h"
 #include "schema/consumer_group_heartbeat.h"
 #include "schema/heartbeat.h"
+#include "schema/leave_group.h"
 #include "schema/metadata.h"
 #include "schema/offset_fetch.h"
 #include "schema/sync_group.h"
@@ -286,6 +287,19 @@ static int16_t offset_fetch_error(struct unit_client *c)
     return a.error_code;
 }
 
+static void send_consumer_heartbeat(struct unit_client *c, int32_t epoch)
+{
+    struct consumer_group_heartbeat_request q;
+    struct consumer_group_heartbeat_response a;
+    consumer_group_heartbeat_request_init(&q);
+    q.group_id = WIRE_STR("g");
+    q.member_id = WIRE_STR("m");
+    q.instance_id = WIRE_STR("i");
+    q.member_epoch = epoch;
+    unit_client_call(c, API_CONSUMER_GROUP_HEARTBEAT, 1, &q, &a);
+    ck_assert_int_eq(a.error_code, KAFKA_NOT_COORDINATOR);
+}
+
 static void send_as_member(struct unit_client *c, int kind)
 {
     const struct wire_str g = WIRE_STR("g"), m = WIRE_STR("m");
@@ -300,14 +314,7 @@ static void send_as_member(struct unit_client *c, int kind)
         unit_client_call(c, API_SYNC_GROUP, 2, &q, &a);
         ck_assert_int_eq(a.error_code, KAFKA_NOT_COORDINATOR);
     } else {
-        struct consumer_group_heartbeat_request q;
-        struct consumer_group_heartbeat_response a;
-        consumer_group_heartbeat_request_init(&q);
-        q.group_id = g;
-        q.member_id = m;
-        q.member_epoch = 1;
-        unit_client_call(c, API_CONSUMER_GROUP_HEARTBEAT, 1, &q, &a);
-        ck_assert_int_eq(a.error_code, KAFKA_NOT_COORDINATOR);
+        send_consumer_heartbeat(c, 1);
     }
 }
 
@@ -319,10 +326,36 @@ TEST(test_failover__a_librdkafka_member_is_told_to_repeat_offset_fetch, 0, 3)
     ck_assert_int_eq(offset_fetch_error(&clients[0]), KAFKA_NOT_COORDINATOR);
     send_as_member(&clients[0], _i);
     send_as_member(&clients[1], _i);
+    sim_run_for(sim, 30 * SIM_S);
     ck_assert_int_eq(offset_fetch_error(&clients[0]),
                      KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
     ck_assert_int_eq(offset_fetch_error(&clients[1]), KAFKA_NOT_COORDINATOR);
+    sim_run_for(sim, 9 * SIM_S);
+    ck_assert_int_eq(offset_fetch_error(&clients[0]),
+                     KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
+    sim_run_for(sim, SIM_S);
+    ck_assert_int_eq(offset_fetch_error(&clients[0]), KAFKA_NOT_COORDINATOR);
+    send_as_member(&clients[0], _i);
     sim_run_for(sim, 45 * SIM_S);
     ck_assert_int_eq(offset_fetch_error(&clients[0]), KAFKA_NOT_COORDINATOR);
+    end();
+}
+
+/* It sends no more heartbeats, which would find the new coordinator. */
+TEST(test_failover__a_librdkafka_member_that_left_gets_not_coordinator, 0, 3)
+{
+    struct unit_client *c = &clients[0];
+    begin(1);
+    identify(c, "librdkafka");
+    send_as_member(c, _i == 0 ? 0 : 2);
+    if (_i == 0) {
+        struct leave_group_request q = {.group_id = WIRE_STR("g"),
+                                        .member_id = WIRE_STR("m")};
+        struct leave_group_response a;
+        unit_client_call(c, API_LEAVE_GROUP, 1, &q, &a);
+    } else {
+        send_consumer_heartbeat(c, -_i); /* -2: a static member leaves */
+    }
+    ck_assert_int_eq(offset_fetch_error(c), KAFKA_NOT_COORDINATOR);
     end();
 }
