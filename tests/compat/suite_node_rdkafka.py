@@ -2,7 +2,6 @@
 import json
 import os
 import re
-import signal
 import subprocess
 import tempfile
 import time
@@ -14,15 +13,17 @@ from kept import Kept, judge
 
 # these must be there before, with one partition each
 TOPICS = ["test"] + ["test%d" % i for i in range(2, 7)]
-# Its consuming loop hands each message to JavaScript by a queue that is dropped
-# when the consumer disconnects, and what lies there is never freed; librdkafka's
-# destroy then waits for it for ever. The disconnect waits for the loop's last
-# poll (1000 ms); the broker's answer to the last fetch (after 1000 ms in these
-# tests) tells the end of the partition at that very moment: first or last. On
-# Kafka 4.3.1 it hangs the same way, now and then; where the fetch may take longer
-# than the poll it never does, so that is what these tests are given.
-LOOPS = ("both.spec.js",)
-WAIT = "'fetch.wait.max.ms': %d,"
+# The client's consuming loop queues each message for JavaScript. If the consumer disconnects while
+# one is queued, the client crashes, or never frees it and hangs in rd_kafka_destroy. That happens
+# on Kafka too, so copies of two tests run with these replacements.
+REPLACEMENTS = {
+    # A fetch of 1000 ms reports the end of the partition just as the loop's last poll ends.
+    "both.spec.js": ("'fetch.wait.max.ms': 1000,", "'fetch.wait.max.ms': 1500,"),
+    # It disconnects at the first of several records, after its last assertion. The client has no
+    # event for an empty queue.
+    "groups.spec.js": ("consumer2.disconnect(",
+                       "setTimeout(consumer2.disconnect.bind(consumer2), 1000, "),
+}
 
 
 class NodeRdkafka:
@@ -70,7 +71,7 @@ class NodeRdkafka:
     def run_spec(self, suite, cluster, folder, spec, seen):
         """Cases that leave a client which does not end would take those behind
         them along: where that can be, each has a process of its own."""
-        if spec not in LOOPS:
+        if spec not in REPLACEMENTS:
             self.run_cases(suite, cluster, folder, spec, seen)
             return
         spec = patient(folder, spec)
@@ -114,9 +115,6 @@ class NodeRdkafka:
             self.report.outcome(suite, self.kept, name, word, note,
                                 (what.get("duration") or 0) / 1000)
             excused |= judge(self.kept, name, word, note)[0] == "expected"
-        if child.returncode == -signal.SIGSEGV:
-            self.report.outcome(suite, self.kept, spec, "fail", "the client crashed", 0)
-            return
         expect(ended, f"{title or spec} exited early with status {child.returncode}: {tail(text)}")
         expect(not hung or (title and excused), "%s: %s" % (spec, hung))
 
@@ -137,13 +135,14 @@ class NodeRdkafka:
 
 
 def patient(folder, spec):
-    """A copy of a spec whose consumers' fetches may take 1500 ms."""
+    """Writes a copy of a spec with its replacement, and returns the copy's name."""
+    old, new = REPLACEMENTS[spec]
     copy = "patient-" + spec.replace(".spec", "")
     with open(os.path.join(folder, "e2e", spec)) as f:
         text = f.read()
-    expect(WAIT % 1000 in text, "%s is another one" % spec)
+    expect(old in text, f"{spec} does not contain {old}")
     with open(os.path.join(folder, "e2e", copy), "w") as f:
-        f.write(text.replace(WAIT % 1000, WAIT % 1500))
+        f.write(text.replace(old, new))
     return copy
 
 
