@@ -57,7 +57,7 @@ INTEGRATION = PYTEST + "/test_*.py"
 FEATURES = (PYTEST + " --ignore tests/integration/console --ignore tests/integration/transparency"
             " --ignore-glob 'tests/integration/test_*'")
 LANGUAGES = "tests/integration/registry/test_registry_languages.py"
-CHAOS_COMMAND = "tests/integration/test_chaos_command.py"
+CHAOS_SEEDS = "tests/integration/test_chaos_command.py::test_ten_seeds"
 READ_CACHE = "tests/integration/test_read_cache.py"
 # The slow tests of each of these folders are a part of their own, so that a run can be resumed.
 LONG_FOLDERS = ("backup", "links", "monitoring", "registry", "tier")
@@ -237,8 +237,8 @@ PARTS = [
     slow("features", "the other subfolders of tests/integration", FEATURES,
          *(f"tests/integration/{name}" for name in LONG_FOLDERS)),
     slow("integration", "the other files of tests/integration",
-         "make/deps.sh btrfs-progs && " + PYTEST + " --ignore-glob 'tests/integration/*/*'",
-         CHAOS_COMMAND, READ_CACHE),
+         "make/deps.sh btrfs-progs && " + PYTEST + " --ignore-glob 'tests/integration/*/*'"
+         " --deselect " + CHAOS_SEEDS, READ_CACHE),
     Part("integration-shards", ALL, CLUSTER, "the tests of `integration` with 1 to 16 shards",
          "VARY_SHARDS=1 " + INTEGRATION + " -m 'not slow'"),
     Part("chaos-gateway", ALL, CLUSTER, "faults while clients use a balancer and gateway listeners",
@@ -266,6 +266,8 @@ PARTS = [
          "{python} tests/compat/librdkafka_on_kafka.py --build {build} --port {port}"),
     Part("kafka-tests", ALL, CLUSTER, "Apache Kafka's own integration tests", KAFKA_TESTS,
          root=True),
+    suite("streams", ALL, "Kafka Streams"),
+    suite("codecs", ALL, "compressed batches read by clients in five languages"),
     suite("kafka-python", ALL, "kafka-python's own tests"),
     suite("node-rdkafka", ALL, "node-rdkafka's own tests"),
     suite("sarama", ALL, "the Go client sarama while a broker is killed"),
@@ -273,11 +275,9 @@ PARTS = [
     suite("platformatic", ALL, "the Node client @platformatic/kafka"),
     Part("serializers", ALL, CLUSTER, "Confluent's serializers in three languages, and franz-go's",
          "{python} -m pytest -q --build {build} " + LANGUAGES),
-    suite("codecs", ALL, "compressed batches read by clients in five languages"),
     suite("copier", ALL, "Kafka's TransactionalMessageCopier under kills"),
     suite("groups", ALL, "KIP-848 consumer groups and migration"),
     suite("connect", ALL, "Kafka Connect"),
-    suite("streams", ALL, "Kafka Streams"),
     suite("mirror", ALL, "MirrorMaker 2"),
     suite("flink", ALL, "Flink's exactly-once sink"),
     suite("database", ALL, "Debezium and the JDBC sink with PostgreSQL"),
@@ -342,7 +342,7 @@ PARTS = [
     fault("soak", "soak.py --binary {build}/flotilla",
           "long churn in 512 MiB: flat memory, no stall, no loss", root=True, release="--time 720"),
     slow("chaos-command", "`flotilla chaos`, which must find bugs within a time limit",
-         "{python} -m pytest -q --build {build} " + CHAOS_COMMAND, kind=BENCHMARK),
+         "{python} -m pytest -q --build {build} " + CHAOS_SEEDS, kind=BENCHMARK),
     # These wait until all computing has ended.
     Part("false-failover", CI, BENCHMARK, "at default timeouts, load and pauses move no leader",
          "{python} -m pytest -q --build {build} tests/fault/test_false_failover.py", idle=True),
