@@ -15,7 +15,7 @@ static void run_piece(struct api_walk *walk)
     walk->fresh = true;
     struct env *env = walk->rq->env;
     int work = 0;
-    while (work < LIMIT_TINY_STEPS ||
+    while (walk->n_steps < LIMIT_TINY_STEPS ||
            (work < LIMIT_TURN_STEPS && !work_budget_is_spent(env))) {
         int more = walk->step(walk);
         if (more == 0) {
@@ -25,10 +25,14 @@ static void run_piece(struct api_walk *walk)
             return;
         }
         if (more == API_WALK_PAUSED) {
+            /* Requests that poll for long pile up, and may all become ready in
+             * one iteration. They must not be exempt from its budget then. */
+            walk->n_steps++;
             request_in_pieces(walk->rq, true);
             return;
         }
         work += more;
+        walk->n_steps += (uint64_t)more;
         work_budget_spend(env, (size_t)more);
         walk->fresh = false;
     }
@@ -72,6 +76,7 @@ void api_walk_begin(struct api_walk *walk, struct request *rq,
     walk->rq = rq;
     walk->step = step;
     walk->done = done;
+    walk->n_steps = 0;
     env_timer_init(rq->shard->env, &walk->timer, next_piece, walk);
     run_piece(walk);
 }

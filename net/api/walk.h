@@ -23,6 +23,7 @@ struct api_walk {
     bool fresh;
     struct env_timer timer; /* private */
     int n_parts;            /* private */
+    uint64_t n_steps;       /* private: of all pieces; a pause counts as one */
 };
 
 /* Initializes and starts `walk`, which must live as long as the request. May
