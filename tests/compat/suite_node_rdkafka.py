@@ -13,17 +13,8 @@ from kept import Kept, judge
 
 # these must be there before, with one partition each
 TOPICS = ["test"] + ["test%d" % i for i in range(2, 7)]
-# The client's consuming loop queues each message for JavaScript. If the consumer disconnects while
-# one is queued, the client crashes, or never frees it and hangs in rd_kafka_destroy. That happens
-# on Kafka too, so copies of two tests run with these replacements.
-REPLACEMENTS = {
-    # A fetch of 1000 ms reports the end of the partition just as the loop's last poll ends.
-    "both.spec.js": ("'fetch.wait.max.ms': 1000,", "'fetch.wait.max.ms': 1500,"),
-    # It disconnects at the first of several records, after its last assertion. The client has no
-    # event for an empty queue.
-    "groups.spec.js": ("consumer2.disconnect(",
-                       "setTimeout(consumer2.disconnect.bind(consumer2), 1000, "),
-}
+SAFE_DISCONNECT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "foreign",
+                               "node_rdkafka_disconnect.cjs")
 
 
 class NodeRdkafka:
@@ -71,10 +62,9 @@ class NodeRdkafka:
     def run_spec(self, suite, cluster, folder, spec, seen):
         """Cases that leave a client which does not end would take those behind
         them along: where that can be, each has a process of its own."""
-        if spec not in REPLACEMENTS:
+        if spec != "both.spec.js":
             self.run_cases(suite, cluster, folder, spec, seen)
             return
-        spec = patient(folder, spec)
         for title in self.titles(folder, spec):
             self.run_cases(suite, cluster, folder, spec, seen, title)
 
@@ -82,7 +72,7 @@ class NodeRdkafka:
         env = dict(os.environ, KAFKA_HOST=cluster.bootstrap)
         env.pop("CI", None)
         return subprocess.Popen(
-            [os.path.join("node_modules", ".bin", "mocha"), "--exit",
+            [os.path.join("node_modules", ".bin", "mocha"), "--exit", "--require", SAFE_DISCONNECT,
              "--timeout", "30000", "--reporter", "json-stream"] + list(args),
             cwd=folder, env=env, stdout=out, stderr=out)
 
@@ -132,18 +122,6 @@ class NodeRdkafka:
         child.kill()
         child.wait()
         return "killed, as it did not end"
-
-
-def patient(folder, spec):
-    """Writes a copy of a spec with its replacement, and returns the copy's name."""
-    old, new = REPLACEMENTS[spec]
-    copy = "patient-" + spec.replace(".spec", "")
-    with open(os.path.join(folder, "e2e", spec)) as f:
-        text = f.read()
-    expect(old in text, f"{spec} does not contain {old}")
-    with open(os.path.join(folder, "e2e", copy), "w") as f:
-        f.write(text.replace(old, new))
-    return copy
 
 
 def told(text):
