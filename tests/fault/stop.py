@@ -19,7 +19,7 @@ import traceback
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)),
                                 "..", "harness"))
-from confluent import ck, ka, need_confluent  # noqa: E402
+from confluent import NO_REBOOTSTRAP, ck, ka, need_confluent  # noqa: E402
 from harness import ROOT, Report, expect  # noqa: E402
 from launcher import Cluster  # noqa: E402
 
@@ -88,7 +88,8 @@ class Steady(threading.Thread):
                                    "group.id": "steady", "log_level": 0,
                                    "auto.offset.reset": "earliest",
                                    "auto.commit.interval.ms": 200,
-                                   "on_commit": self.on_commit})
+                                   "on_commit": self.on_commit,
+                                   **NO_REBOOTSTRAP})
         self.committed = threading.Event()
 
     def on_commit(self, error, partitions):

@@ -12,6 +12,10 @@ try:
 except ImportError:
     ck = ka = None
 
+# For a consumer that reads while all brokers get SIGTERM and hand over their leadership. By default,
+# librdkafka then forgets its brokers, and can deadlock, as with Kafka (docs/compatibility.md).
+NO_REBOOTSTRAP = {"metadata.recovery.strategy": "none"}
+
 
 def need_confluent(build):
     """Comes back only where the client is there; else it is installed below

@@ -97,7 +97,7 @@ class Member(threading.Thread):
     """Reads as one of the group and commits what it read: one commit at a
     time, as librdkafka sends one that failed again after newer ones."""
 
-    def __init__(self, bootstrap):
+    def __init__(self, bootstrap, settings):
         super().__init__(daemon=True)
         self.client = ck.Consumer({
             "bootstrap.servers": bootstrap, "group.id": GROUP,
@@ -106,7 +106,7 @@ class Member(threading.Thread):
             # All brokers are killed soon after a restart, when the default
             # backoff can reach the limit on unread partitions.
             "reconnect.backoff.max.ms": 1000,
-            "error_cb": lambda e: None, "log_level": 0, **CLIENT})
+            "error_cb": lambda e: None, "log_level": 0, **CLIENT, **settings})
         self.committing = False
         self.reads = []   # (time, partition, offset, value)
         self.errors = []
@@ -177,6 +177,7 @@ class Watcher(threading.Thread):
 class KillTest:
     NAME = "kill test"
     UNREAD_S = 10.0
+    MEMBER_SETTINGS = {}
 
     def __init__(self, args):
         self.args = args
@@ -202,7 +203,7 @@ class KillTest:
         b = self.cluster.bootstrap
         self.producers = [Producer(i, b, self.args.rate / PRODUCERS)
                           for i in range(PRODUCERS)]
-        self.members = [Member(b) for _ in range(MEMBERS)]
+        self.members = [Member(b, self.MEMBER_SETTINGS) for _ in range(MEMBERS)]
         self.watcher = Watcher(b)
         for t in self.producers + self.members + [self.watcher]:
             t.start()

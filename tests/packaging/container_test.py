@@ -25,7 +25,7 @@ import urllib.request
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "harness"))
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "operations"))
 
-from confluent import ka, need_confluent
+from confluent import NO_REBOOTSTRAP, ka, need_confluent
 from engine import Engine, compose_command, docker
 from harness import ROOT, expect, run, until
 from kafka_jars import jars
@@ -193,6 +193,7 @@ class Containers(Cluster):
 
 class ContainerTest(KillTest):
     NAME = "containers"
+    MEMBER_SETTINGS = NO_REBOOTSTRAP  # an overlay restarts all brokers together
 
     def __init__(self, args):
         super().__init__(args)
